@@ -20,6 +20,7 @@ export interface ConnectorOwner {
     claim(): readonly (readonly [session: number, nonce: string, epoch: number])[];
     /** Whether the client has an open session. Its locks belong to the cluster in which it was opened. */
     readonly hasSession: boolean;
+    isRenewedOn(link: Link): boolean;
   };
   /** Receives the cluster IDs that nodes report, and the endpoints that were resolved. */
   readonly clusterIdCheck: ClusterIdCheck | undefined;
@@ -152,6 +153,26 @@ export class Connector implements LinkOwner {
     return this.#link?.welcome?.isLeader === true;
   }
 
+  /** When a response is late, but the node not yet suspected. Infinite if none is expected. */
+  get lateAtMs(): number {
+    return (this.#link?.answerDueMs ?? Number.POSITIVE_INFINITY) + SUSPECT_MS / 2;
+  }
+
+  /** How long the connected node may be silent. */
+  get silenceTimeoutMs(): number {
+    return this.#failureDetector.timeoutMs(this.#owner.mayMove);
+  }
+
+  /** See `FailureDetector.backoff`. */
+  get backoff(): number {
+    return this.#failureDetector.backoff;
+  }
+
+  /** Makes the next request also dial the node again. The first connection that responds is kept. */
+  doubt(): void {
+    this.#failureDetector.isDoubted = true;
+  }
+
   /** The highest log index that this client has seen. */
   get highestIndex(): number {
     return this.#identity.highestIndex;
@@ -171,7 +192,8 @@ export class Connector implements LinkOwner {
     if (link === undefined || link.welcome?.clusterId !== this.#identity.id) return;
     this.#identity.noteRollback();
     if (this.#standby !== undefined) this.#leave(this.#standby);
-    this.giveUp(link, this.#identity.rollback as string, now);
+    this.#routing.failed(link.endpoint, now.monotonicMs);
+    link.fail(this.#identity.rollback as string);
   }
 
   /** The last connection failure, for error messages. */
@@ -215,14 +237,23 @@ export class Connector implements LinkOwner {
 
   /** Resets the failure history of a node, because a session was opened or resumed on it. */
   succeeded(link: Link): void {
+    link.hasHadSession = true;
+    this.#failureDetector.backoff = 1;
     this.#lastFailure.accepted();
     this.#routing.succeeded(link.endpoint);
   }
 
-  /** Closes a connection that does not work, and marks its endpoint as failed. */
-  giveUp(link: Link, reason: string, now: Instant): void {
+  /** Leaves the active connection because a response is missing, and marks its endpoint as failed. */
+  timedOut(link: Link, reason: string, now: Instant): void {
     this.#routing.failed(link.endpoint, now.monotonicMs);
-    link.fail(reason);
+    this.#failureDetector.left(link, now.monotonicMs);
+    if (this.#staysOpen(link)) this.onLinkClosed(link, reason);
+    else link.fail(reason);
+  }
+
+  /** Whether a connection that the client leaves can still carry renewals. The sessions close it later. */
+  #staysOpen(link: Link): boolean {
+    return link.welcome?.leader !== null && this.#owner.sessions.isRenewedOn(link);
   }
 
   /** Closes a connection whose node rejected the credentials. Another node may accept them. */
@@ -264,7 +295,7 @@ export class Connector implements LinkOwner {
     if (link === undefined) this.#hedgeDial(now);
     else if (this.#failureDetector.givenUpAtMs(link, this.#owner.mayMove) <= nowMs) {
       const silentMs = Math.round(nowMs - (link.silentSinceMs ?? nowMs));
-      this.giveUp(link, `${link.address} has not responded for ${silentMs} ms`, now);
+      this.timedOut(link, `${link.address} has not responded for ${silentMs} ms`, now);
     } else {
       if (this.#moveAtMs <= nowMs) this.#move(link, now);
       if (this.#isSuspect(link, now)) this.#probe(link, now);
@@ -550,7 +581,8 @@ export class Connector implements LinkOwner {
     const isAttaching = link === this.#claim;
     const former = this.#link;
     if (former !== undefined) {
-      former.leave();
+      this.#failureDetector.left(former, now.monotonicMs);
+      if (!this.#staysOpen(former)) former.leave();
       this.#link = undefined;
       this.#owner.onUnlinked(former, 'moved to another node', now);
       // A listener for the disconnect event may have closed the client.
@@ -609,7 +641,7 @@ export class Connector implements LinkOwner {
     if (link !== this.#link) return;
     this.#routing.lost(link.endpoint, now.monotonicMs - link.startedMs);
     this.#link = undefined;
-    link.leave();
+    if (!this.#staysOpen(link)) link.leave();
     for (const dial of this.#dials) dial.isProbe = false;
     this.#owner.onUnlinked(link, reason, now);
     if (this.#routing.backoffMs() === 0) this.#search(now);
@@ -621,7 +653,9 @@ export class Connector implements LinkOwner {
   onFrameBegin(link: Link): void {
     const now = this.#timers.now();
     this.#timers.enforce(now);
-    if (this.#failureDetector.isProbing && link === this.#link && !this.#isSuspect(link, now)) this.#stopProbing();
+    if (link !== this.#link) return;
+    this.#failureDetector.isDoubted = false;
+    if (this.#failureDetector.isProbing && !this.#isSuspect(link, now)) this.#stopProbing();
   }
 
   onMessage(link: Link, message: ServerMessage): void {

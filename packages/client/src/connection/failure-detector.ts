@@ -23,6 +23,7 @@ const LEADERLESS_MS = 1500;
 const PROBES_PER_REDIAL = 3;
 /** The upper bound of the exponential backoff between two probes. */
 const PROBE_MAX_MS = 4000;
+const MAX_BACKOFF = 8;
 
 /**
  * Decides when a connection whose node is silent or has no leader is suspected of failure, when to probe other nodes,
@@ -36,6 +37,13 @@ export class FailureDetector {
   /** The number of probes since the connection was first suspected of failure, and when the next probe is due. */
   #probeCount = 0;
   #probeAtMs = 0;
+  /**
+   * Multiplies the timeouts. It doubles whenever a node that has a leader completes the handshake, but is too slow with
+   * the session. That needs a log write, and each further attempt would need another.
+   */
+  backoff = 1;
+  /** Whether the connection is suspected until its next frame, without waiting for a silence. */
+  isDoubted = false;
 
   constructor(random: () => number) {
     this.#random = random;
@@ -48,8 +56,15 @@ export class FailureDetector {
   /** Resets the detector for a new active connection. */
   begin(knowsLeader: boolean, nowMs: number): void {
     this.resetProbes();
+    this.isDoubted = false;
     this.#suspectMs = SUSPECT_MS * (1 + this.#random() / 5);
     this.#leaderlessSinceMs = knowsLeader ? undefined : nowMs;
+  }
+
+  /** Called when the client leaves a connection that is still open. */
+  left(link: Link, nowMs: number): void {
+    const wasSlow = this.#leaderlessSinceMs === undefined && link.answerDueMs + SUSPECT_MS <= nowMs;
+    if (wasSlow && !link.hasHadSession) this.backoff = Math.min(MAX_BACKOFF, 2 * this.backoff);
   }
 
   /** Called when the connected node announces a leader change. */
@@ -59,14 +74,14 @@ export class FailureDetector {
 
   /** Returns the time at which the connection is closed if its node stays silent. */
   givenUpAtMs(link: Link, mayMove: boolean): number {
-    return link.answerDueMs + this.#timeoutMs(mayMove);
+    return link.answerDueMs + this.timeoutMs(mayMove) * this.backoff;
   }
 
   /**
    * Returns how long a node may stay silent before its connection is closed. The time is doubled if closing would lose
    * locks. Waiting even longer would risk the expiry of the session.
    */
-  #timeoutMs(mayMove: boolean): number {
+  timeoutMs(mayMove: boolean): number {
     return mayMove ? this.#silenceMs : 2 * this.#silenceMs;
   }
 
@@ -75,9 +90,10 @@ export class FailureDetector {
   }
 
   #suspectAtMs(link: Link, mayMove: boolean): number {
-    const leastMs = mayMove ? 0 : this.#timeoutMs(mayMove);
+    if (this.isDoubted && mayMove) return link.silentSinceMs ?? Number.POSITIVE_INFINITY;
+    const leastMs = mayMove ? 0 : this.timeoutMs(mayMove);
     return Math.min(
-      link.answerDueMs + Math.max(this.#suspectMs, leastMs),
+      link.answerDueMs + Math.max(this.#suspectMs, leastMs) * this.backoff,
       (this.#leaderlessSinceMs ?? Number.POSITIVE_INFINITY) + Math.max(LEADERLESS_MS, leastMs),
     );
   }
@@ -110,10 +126,11 @@ export class FailureDetector {
   }
 
   /**
-   * Whether the current search for a leader should dial the connected address again, which behind a load balancer may
-   * reach another node.
+   * Whether the current probe should dial the connected address again: only the connection is doubted, or the address
+   * may be that of a load balancer, and reach another node.
    */
   get isRedialDue(): boolean {
+    if (this.isDoubted) return this.#probeCount === 1;
     return this.#leaderlessSinceMs !== undefined && this.#probeCount % PROBES_PER_REDIAL === 0;
   }
 }

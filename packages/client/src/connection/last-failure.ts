@@ -58,8 +58,14 @@ export class LastFailure {
 
   /** Returns why requests get no response, for error messages. */
   silence(link: Link | undefined): string {
-    return link === undefined || this.#isRefused
-      ? this.text(link)
+    if (link === undefined || this.#isRefused) return this.text(link);
+    return link.writeDelayMs > 0
+      ? slowWriteText(link)
       : `${link.address} has not responded, perhaps because the cluster has no quorum`;
   }
+}
+
+/** Explains why a leader that renews the session does not respond to its requests. */
+export function slowWriteText({ address }: Link): string {
+  return `the leader at ${address} is waiting for a log write. Either a disk is slow, or an application that embeds a node has filled its thread pool: limit how many crypto, zlib and file calls it runs at once`;
 }

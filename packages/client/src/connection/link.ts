@@ -58,6 +58,10 @@ export class Link implements ConnectionHandler {
   roundTripMs = 0;
   /** When the first unanswered message was sent, if no frame has arrived since. */
   silentSinceMs: number | undefined;
+  /** Whether a session was opened or attached on this connection. */
+  hasHadSession = false;
+  /** How long a request had been waiting for a log write when the leader last acknowledged a renewal, or 0. */
+  writeDelayMs = 0;
   isClosed = false;
 
   readonly #owner: LinkOwner;

@@ -30,7 +30,7 @@ import { newestFeature, type RequestSpec } from '../locks/request-spec.ts';
 import type { ClientMessage, Outcome } from '../protocol/index.ts';
 import { Emitter } from '../session/events.ts';
 import type { Session } from '../session/session.ts';
-import { SessionManager, type SessionManagerOptions, STALL_MS } from '../session/session-manager.ts';
+import { SessionManager, type SessionManagerOptions } from '../session/session-manager.ts';
 import type { Clock, Instant } from '../time/clock.ts';
 import type { KeepContext } from '../time/context.ts';
 import type { Random } from '../time/random.ts';
@@ -454,9 +454,9 @@ export class ClientCore implements RequestHost {
   onTime(now: Instant): void {
     this.sessions.checkDeadlines(now);
     const { link } = this.connector;
-    if (link !== undefined && this.sessions.isAttachStalled(now)) {
-      this.connector.giveUp(link, `${link.address} did not attach the session within ${STALL_MS} ms`, now);
-    }
+    const stalledMs = this.sessions.stalledAttachMs(now);
+    if (link !== undefined && stalledMs !== undefined)
+      this.connector.timedOut(link, `${link.address} did not attach the session within ${stalledMs} ms`, now);
     this.connector.onTime(now);
     this.clusterIdCheck?.onTime(now);
     this.calls.resume();

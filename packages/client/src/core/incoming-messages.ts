@@ -37,7 +37,8 @@ export class IncomingMessages {
   onMessage(link: Link, message: ServerMessage): void {
     // Session messages are valid only on the active connection.
     if (link !== this.#core.connector.link) {
-      this.#onNodeMessage(link, message);
+      if (this.#core.sessions.isRenewedOn(link)) this.#onFormerLink(link, message);
+      else this.#onNodeMessage(link, message);
       return;
     }
     const { sessions, timers } = this.#core;
@@ -72,7 +73,12 @@ export class IncomingMessages {
         sessions.find(message[REPLY.wanted.session])?.requests.get(message[REPLY.wanted.handle])?.isWanted();
         return;
       case 'renewed':
-        sessions.renewed(message[REPLY.renewed.session], message[REPLY.renewed.stamp]);
+        sessions.renewed(
+          link,
+          message[REPLY.renewed.session],
+          message[REPLY.renewed.stamp],
+          message[REPLY.renewed.isWriting] === true,
+        );
         return;
       case 'requests': {
         const session = sessions.find(message[REPLY.requests.session]);
@@ -124,6 +130,30 @@ export class IncomingMessages {
         return;
       default:
         this.#onNodeMessage(link, message);
+    }
+  }
+
+  /**
+   * Handles a message on a connection that only carries renewals. Responses are repeated after the next attach. If the
+   * node reports a loss, the renewals stop, so that the holder learns of it within its TTL even without that attach.
+   */
+  #onFormerLink(link: Link, message: ServerMessage): void {
+    const { sessions } = this.#core;
+    switch (message[TYPE]) {
+      case 'renewed':
+        sessions.renewed(link, message[REPLY.renewed.session], message[REPLY.renewed.stamp], false);
+        return;
+      case 'ended':
+        if (sessions.find(message[REPLY.ended.session])?.requests.get(message[REPLY.ended.handle])?.hasHold)
+          link.leave();
+        return;
+      case 'lease-grace':
+        this.#onNodeMessage(link, message);
+        return;
+      case 'goodbye':
+        link.leave();
+        return;
+      default:
     }
   }
 

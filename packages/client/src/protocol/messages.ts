@@ -266,8 +266,8 @@ export type ClientMessage =
   | readonly ['open', id: number, nonce: string, ttlMs: number, openedAfter: number, options: OpenOptions | null]
   /** Resumes a session on this connection. Response: `attached`. */
   | readonly ['attach', id: number, session: number, nonce: string, epoch: number]
-  /** Renews the session's TTL. Response: `renewed`, or none. */
-  | readonly ['renew', session: number, stamp: number]
+  /** Renews the session's TTL. Response: `renewed`, or none. `isWaiting` asks for its `isWriting`. */
+  | readonly ['renew', session: number, stamp: number, isWaiting?: boolean]
   /** Announces that the client is closing the connection on purpose. */
   | readonly ['goodbye']
   /**
@@ -648,9 +648,10 @@ export type ServerMessage =
     ]
   /**
    * The response to `renew`. The leader confirmed its leadership with a quorum after the renewal with this `stamp` had
-   * arrived.
+   * arrived. `isWriting` means that the connected node leads, and has an operation or attach of the session that it has
+   * yet to commit.
    */
-  | readonly ['renewed', session: number, stamp: number]
+  | readonly ['renewed', session: number, stamp: number, isWriting?: boolean]
   /** The operation took effect. */
   | readonly ['ok', session: number, seq: number, value: unknown]
   /**

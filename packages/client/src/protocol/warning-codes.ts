@@ -22,6 +22,11 @@ export const WARNINGS = {
     meaning: 'A client that connects in the background has no session after `connectTimeout`. It keeps trying.',
     cure: 'Run `lockd status` with the same endpoints or peers. With `embed`, expect this warning until `lockd init` has created the cluster.',
   },
+  LOCKD_SLOW_WRITES: {
+    meaning:
+      'A call has waited more than 5 seconds for a log write. The session is still renewed, but nothing is granted or released until the write ends. Either a disk is slow, or an application that embeds a node has filled the thread pool of its process.',
+    cure: 'Check the disks with `lockd status`. In the application, [limit how many `crypto`, `zlib` and file calls run at once](../reference/embedded.md#a-busy-thread-pool). A larger `UV_THREADPOOL_SIZE` does not help.',
+  },
   LOCKD_UNHANDLED_ERROR: {
     meaning: 'A schedule without `onError` has failed, or an `onError` function has thrown.',
     cure: 'Fix the error that the message shows, or handle it in `onError`.',

@@ -35,6 +35,7 @@ export class LeaseRenewer {
   readonly #requestedIntervals = new Map<number, number>();
   /** The send time of the last acknowledged renewal, or of the `open`. The session's lease counts from it. */
   #since: Instant;
+  #sinceOnActiveLink: Instant;
   #lastSentAt: Instant;
   /** When the oldest unacknowledged renewal was sent. Undefined if there is none. */
   #unansweredSince: Instant | undefined;
@@ -53,12 +54,16 @@ export class LeaseRenewer {
     this.#defaultIntervalMs = Math.min(ttlMs / 3, MAX_INTERVAL_MS);
     this.#intervalMs = this.#defaultIntervalMs;
     this.#since = since;
+    this.#sinceOnActiveLink = since;
     this.#lastSentAt = since;
   }
 
-  /** When the last acknowledged renewal was sent. */
+  /**
+   * When the last renewal was sent that was acknowledged on the active connection. Only those acknowledgements are in
+   * order with the grants.
+   */
   get since(): Instant {
-    return this.#since;
+    return this.#sinceOnActiveLink;
   }
 
   get hasGrace(): boolean {
@@ -97,11 +102,13 @@ export class LeaseRenewer {
 
   /**
    * Returns when the next renewal is due, on the monotonic clock, allowing for time that passed during a host
-   * suspension. An unanswered renewal is repeated sooner, because it may have been lost with a connection.
+   * suspension. An unanswered renewal is repeated sooner, because it may have been lost with a connection. If none is
+   * unanswered, the next is due by `earlyMs`.
    */
-  dueMs(now: Instant): number {
-    const intervalMs = this.#unansweredSince === undefined ? this.#intervalMs : this.#intervalMs / 3;
-    return now.monotonicMs + intervalMs - elapsedMs(this.#lastSentAt, now);
+  dueMs(now: Instant, earlyMs: number = Number.POSITIVE_INFINITY): number {
+    const sinceMs = elapsedMs(this.#lastSentAt, now);
+    if (this.#unansweredSince !== undefined) return now.monotonicMs + this.#intervalMs / 3 - sinceMs;
+    return Math.min(earlyMs, now.monotonicMs + this.#intervalMs - sinceMs);
   }
 
   /** Whether a renewal has been without a response for long enough to be repeated. */
@@ -119,17 +126,22 @@ export class LeaseRenewer {
     return stamp;
   }
 
-  /** Handles the acknowledgement of the renewal with this stamp. An older or unknown one changes nothing. */
-  acknowledged(stamp: number, hasGrace: boolean): void {
+  /**
+   * Handles the acknowledgement of the renewal with this stamp, and returns when that was sent. An older or unknown one
+   * changes nothing, and returns undefined.
+   */
+  acknowledged(stamp: number, hasGrace: boolean, isOnActiveLink = true): Instant | undefined {
     const sentAt = this.#sent.get(stamp);
-    if (sentAt === undefined) return;
+    if (sentAt === undefined) return undefined;
     this.#hasGrace = hasGrace;
     this.#since = sentAt;
+    if (isOnActiveLink) this.#sinceOnActiveLink = sentAt;
     for (const known of this.#sent.keys()) {
       if (known > stamp) break;
       this.#sent.delete(known);
     }
     if (stamp === this.#stamp) this.#unansweredSince = undefined;
+    return sentAt;
   }
 
   state(now: Instant): LeaseState {

@@ -1,4 +1,5 @@
 import type { Connector } from '../connection/connector.ts';
+import type { Link } from '../connection/link.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { closedError, expiredError, type LossReason, type Refusal } from '../errors/errors.ts';
 import type { ClientMessage, ForcedBy, OpenOptions } from '../protocol/index.ts';
@@ -8,7 +9,9 @@ import type { TimerQueue } from '../time/timer-queue.ts';
 import { Acquire } from './acquire.ts';
 import type { Emitter } from './events.ts';
 import { type Operation, PlainOperation } from './operation.ts';
+import { RenewalLink } from './renewal-link.ts';
 import { Session } from './session.ts';
+import { earlyRenewalAtMs, reportWriteDelay, stallsAtMs } from './stalls.ts';
 
 /** The session manager's interface to its client. */
 export interface SessionManagerHost {
@@ -37,11 +40,6 @@ export interface SessionManagerOptions {
 }
 
 /**
- * After this time without a response on an otherwise working connection, an operation or a session attach is sent
- * again.
- */
-export const STALL_MS = 5000;
-/**
  * The first delay before an operation is resent after a transient error (no leader, overload). The delay then doubles.
  */
 const RETRY_BASE_MS = 50;
@@ -63,6 +61,7 @@ export class SessionManager {
   readonly #host: SessionManagerHost;
   readonly #options: SessionManagerOptions;
   readonly #random: Random;
+  readonly #renewalLink: RenewalLink;
   #current: Session;
   /** Sessions that the client considers lost, but that may still be open on the server. */
   #closing: Session[] = [];
@@ -81,6 +80,7 @@ export class SessionManager {
     this.#host = host;
     this.#options = options;
     this.#random = random;
+    this.#renewalLink = new RenewalLink(host.connector);
     this.#current = this.#newSession();
   }
 
@@ -122,46 +122,67 @@ export class SessionManager {
 
   enforce(now: Instant): void {
     const session = this.#current;
-    if (!session.isOver && session.renewer?.state(now) === 'lost') this.#lose('session-expired', now, false);
+    if (session.isOver || session.renewer?.state(now) !== 'lost') return;
+    // If no renewal went unanswered, this process was frozen. A gateway may have dropped its connection in silence.
+    if (session.isAttached && this.#host.connector.link?.silentSinceMs === undefined) this.#host.connector.doubt();
+    this.#lose('session-expired', now, false);
   }
 
   /** When `checkDeadlines` should be called next. */
   dueMs(now: Instant): number {
-    let due = Number.POSITIVE_INFINITY;
-    const { renewer } = this.#current;
-    if (renewer !== undefined && !this.#current.isOver) {
-      if (this.#current.isAttached) due = renewer.dueMs(now);
-      due = Math.min(due, now.monotonicMs + renewer.changesInMs(now));
-    }
+    const { connector } = this.#host;
+    const { renewer, isOver } = this.#current;
+    let due = Math.min(this.#renewalDueMs(now), this.#renewalLink.endsAtMs);
+    if (renewer !== undefined && !isOver) due = Math.min(due, now.monotonicMs + renewer.changesInMs(now));
     if (!this.#isLinked) return due;
-    due = Math.min(due, stallsAtMs(this.#current, now));
-    for (const session of this.#closing) due = Math.min(due, stallsAtMs(session, now));
-    return due;
+    let stallMs = stallsAtMs(this.#current, connector);
+    for (const session of this.#closing) stallMs = Math.min(stallMs, stallsAtMs(session, connector));
+    // Operations that are about to be resent still have their old send time.
+    return Math.min(due, Math.max(now.monotonicMs + 1, stallMs));
+  }
+
+  #renewalDueMs(now: Instant): number {
+    const session = this.#current;
+    const { link, isActive } = this.#renewalLink;
+    if (link === undefined || session.renewer === undefined || session.isOver) return Number.POSITIVE_INFINITY;
+    return session.renewer.dueMs(now, isActive ? earlyRenewalAtMs(session, this.#host.connector) : undefined);
+  }
+
+  /** Returns the current session's renewal if one is due, and counts it as sent. */
+  #takeRenewal(now: Instant): ClientMessage | undefined {
+    const { id, renewer, waitingSinceMs } = this.#current;
+    if (renewer === undefined || this.#renewalDueMs(now) > now.monotonicMs) return undefined;
+    const stamp = renewer.renew(now);
+    return Number.isFinite(waitingSinceMs) ? ['renew', id, stamp, true] : ['renew', id, stamp];
   }
 
   /**
    * Sends a due renewal, emits `suspect` or `recovered`, and reattaches any session whose operations get no response.
    */
   checkDeadlines(now: Instant): void {
-    const session = this.#current;
     this.#checkLease(now);
-    if (
-      session.isAttached &&
-      !session.isOver &&
-      (session.renewer?.dueMs(now) ?? Number.POSITIVE_INFINITY) <= now.monotonicMs
-    )
-      this.#host.flushSoon();
+    if (this.#renewalLink.endsAtMs <= now.monotonicMs) this.#renewalLink.end();
+    if (!this.#renewalLink.isActive) {
+      const renewal = this.#takeRenewal(now);
+      if (renewal !== undefined) this.#renewalLink.link?.send([renewal]);
+    } else if (this.#renewalDueMs(now) <= now.monotonicMs) this.#host.flushSoon();
     for (const each of this.all()) {
-      if (each.isAttached && each.stalledMs(now) >= STALL_MS) this.attach(each, now);
+      if (each.isAttached && stallsAtMs(each, this.#host.connector) <= now.monotonicMs) this.attach(each, now);
     }
   }
 
-  /** Whether a request to open or attach a session has been unanswered for too long on this connection. */
-  isAttachStalled(now: Instant): boolean {
+  /** If a request to open or attach a session has timed out on this connection, returns its timeout. */
+  stalledAttachMs(now: Instant): number | undefined {
     for (const session of this.all()) {
-      if (session.attachSentMs !== undefined && now.monotonicMs - session.attachSentMs >= STALL_MS) return true;
+      const atMs = stallsAtMs(session, this.#host.connector);
+      if (!session.isAttached && atMs <= now.monotonicMs) return Math.round(atMs - session.waitingSinceMs);
     }
-    return false;
+    return undefined;
+  }
+
+  /** Whether the connection must stay open for renewals, even if the client moves to another one. */
+  isRenewedOn(link: Link): boolean {
+    return link === this.#renewalLink.link && !this.#isBound;
   }
 
   #checkLease(now: Instant): void {
@@ -208,6 +229,7 @@ export class SessionManager {
 
   unlinked(now: Instant): void {
     this.#probes.clear();
+    this.#renewalLink.detached(now.monotonicMs);
     for (const session of this.all()) session.detached();
     if (!this.#isBound) return;
     // With `onDisconnect: 'release'`, the server ends the sessions as soon as it notices the closed connection.
@@ -225,15 +247,9 @@ export class SessionManager {
 
   /** Appends the messages that may be sent now. */
   take(now: Instant, out: ClientMessage[]): void {
-    const { renewer } = this.#current;
     // Send the renewal first, so that it does not wait behind a large batch of operations.
-    if (
-      this.#current.isAttached &&
-      renewer !== undefined &&
-      !this.#current.isOver &&
-      renewer.dueMs(now) <= now.monotonicMs
-    )
-      out.push(['renew', this.#current.id, renewer.renew(now)]);
+    const renewal = this.#renewalLink.isActive ? this.#takeRenewal(now) : undefined;
+    if (renewal !== undefined) out.push(renewal);
     const { mayAcquire } = this.#host;
     if (this.#current.isAttached) this.#current.take(now, out, mayAcquire);
     for (const session of this.#closing) if (session.isAttached) session.take(now, out, mayAcquire);
@@ -261,6 +277,7 @@ export class SessionManager {
       this.#host.connector.link?.fail('the session is bound to its original connection, and cannot be attached again');
       return;
     }
+    if (session === this.#current) this.#renewalLink.detached(now.monotonicMs);
     session.detached();
     session.attachSentMs = now.monotonicMs;
     session.attachId = this.#host.nextId();
@@ -278,6 +295,7 @@ export class SessionManager {
     const session = this.#current;
     if (session.id !== 0 || session.attachSentMs === undefined || session.attachId !== requestId) return false;
     session.opened(id, ttlMs, this.#hasLeaseGrace);
+    this.#renewalLink.attached();
     this.#isSuspect = false;
     if (session.state(now) === 'lost') {
       this.#host.connector.noteFailure(
@@ -308,6 +326,7 @@ export class SessionManager {
       return false;
     }
     session.attached();
+    if (session === this.#current) this.#renewalLink.attached();
     this.#retries = 0;
     if (highestSeq !== undefined && highestSeq < session.highestAppliedSeq) this.diverged(session, now);
     const { renewer } = session;
@@ -328,10 +347,18 @@ export class SessionManager {
     this.#lose('session-ended', now, false);
   }
 
-  renewed(id: number, stamp: number): void {
-    if (this.#current.id !== id) return;
-    this.#current.renewer?.acknowledged(stamp, this.#hasLeaseGrace);
-    if (this.#isSuspect) this.#checkLease(this.#host.timers.now());
+  renewed(link: Link, id: number, stamp: number, isWriting: boolean): void {
+    const session = this.#current;
+    if (session.id !== id) return;
+    const { connector, timers } = this.#host;
+    const isActive = link === connector.link;
+    const sentAt = session.renewer?.acknowledged(stamp, link.hasLeaseGrace, isActive);
+    if (sentAt !== undefined && isActive && connector.isAtLeader) {
+      session.leaderReport = { askedMs: sentAt.monotonicMs, isWriting };
+      reportWriteDelay(session, link, timers);
+      if (Number.isFinite(session.waitingSinceMs)) this.#host.arm(timers.now());
+    }
+    if (this.#isSuspect) this.#checkLease(timers.now());
   }
 
   /** Called when the server reports that the session has ended. */
@@ -470,6 +497,7 @@ export class SessionManager {
     if (lost.isOver) return;
     const wasAttached = lost.isAttached;
     const isDelayed = lost.holdsWithDelay;
+    this.#renewalLink.end();
     const unsent = lost.end(reason, expiredError());
     this.#isSuspect = false;
     // Do not close a session that has a lock with a `lockDelay`: the lock would count as released, and the delay would
@@ -601,19 +629,10 @@ export class SessionManager {
   }
 
   stop(error: ReturnType<typeof closedError>): void {
+    this.#renewalLink.end();
     for (const operation of this.#current.end('client-closed', error)) operation.abandoned(error);
     for (const { operation } of this.#retrying) operation.abandoned(error);
   }
-}
-
-/**
- * Returns the time at which the session's pending attach, or its oldest operation, will have been unanswered for too
- * long.
- */
-function stallsAtMs(session: Session, now: Instant): number {
-  const attachMs = session.attachSentMs === undefined ? Number.POSITIVE_INFINITY : session.attachSentMs + STALL_MS;
-  if (!session.isAttached || session.unansweredCount === 0) return attachMs;
-  return Math.min(attachMs, now.monotonicMs + Math.max(1, STALL_MS - session.stalledMs(now)));
 }
 
 function ignore(): void {}

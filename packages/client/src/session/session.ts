@@ -79,6 +79,11 @@ export class Session {
   /** Called when the application releases the last lost lock of a session that an operator is ending. */
   readonly #onVacated: ((session: Session) => void) | undefined;
   renewer: LeaseRenewer | undefined;
+  /**
+   * From the last renewal that the leader acknowledged on the active connection: when it was sent, and whether the
+   * leader had yet to commit a request of this session.
+   */
+  leaderReport: { readonly askedMs: number; readonly isWriting: boolean } | undefined;
   /** The acquires that are waiting or hold a lock, by handle (the sequence number of the acquire). */
   readonly requests: ChurnMap<number, Acquire> = new ChurnMap<number, Acquire>();
   /** The handles of expired locks with a `lockDelay` that the server has not reported as ended yet. */
@@ -183,6 +188,7 @@ export class Session {
     this.isAttached = true;
     this.attachSentMs = undefined;
     this.#repeats.clear();
+    this.leaderReport = undefined;
     for (const operation of this.#sent()) this.#repeats.add(operation);
     this.#isAsking = false;
     this.#handlesPerAsk = FIRST_ASK;
@@ -198,6 +204,7 @@ export class Session {
   }
 
   detached(): void {
+    this.leaderReport = undefined;
     this.isAttached = false;
     this.attachSentMs = undefined;
     this.#repeats.clear();
@@ -253,12 +260,15 @@ export class Session {
     return this.#asks.length > 0 && !this.#isAsking;
   }
 
-  /**
-   * How long the oldest unanswered operation has been without a response since it was last sent; 0 if there is none.
-   */
-  stalledMs(now: Instant): number {
-    const oldest = this.#unanswered[(this.#acked + 1) & MASK];
-    return oldest === undefined ? 0 : now.monotonicMs - oldest.lastSentMs;
+  /** When the pending attach, or else the oldest unanswered operation, was last sent. Infinite if there is none. */
+  get waitingSinceMs(): number {
+    const sentMs = this.isAttached ? this.#unanswered[(this.#acked + 1) & MASK]?.lastSentMs : this.attachSentMs;
+    return sentMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Whether a later operation was applied before the oldest unanswered one, which therefore waits for no write. */
+  get isOvertaken(): boolean {
+    return this.isAttached && this.highestAppliedSeq > this.#acked + 1;
   }
 
   /**

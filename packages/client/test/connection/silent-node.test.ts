@@ -83,6 +83,24 @@ describe('a paused leader', () => {
   });
 });
 
+describe('a client that was frozen beyond its TTL', () => {
+  test.for([true, false])(
+    'gets its next lock without a timeout (its connection was dropped: %s)',
+    async (isDropped) => {
+      const { world, cluster, client } = await connected({ endpoints: ['fake://n1'] });
+      const before = cluster.session.connection;
+      world.delayMs = 5;
+      cluster.intercept = (connection) => isDropped && connection === before;
+      world.clock.freeze(600_000);
+      const acquiring = outcome(client.acquire('a'));
+      await world.advance(100);
+      expect(acquiring.value?.held).toBe(true);
+      expect(cluster.session.connection === before).toBe(!isDropped);
+      expect(cluster.connections.size).toBe(1);
+    },
+  );
+});
+
 describe('a node that was switched off', () => {
   test('connect() is not delayed by a powered-off node that a follower still reports as the leader', async () => {
     const world = new World();

@@ -9,7 +9,7 @@ import { LockStore } from '../../src/redis/lock-store.ts';
 import { OldRedis, type RedisKeys } from '../../src/redis/old-redis.ts';
 import type { Port } from '../../src/redis/port.ts';
 import { Refusals } from '../../src/redis/refusals.ts';
-import { STALL_MS } from '../../src/session/session-manager.ts';
+import { STALL_MS } from '../../src/session/stalls.ts';
 import { ScriptedCluster } from '../support/scripted-cluster.ts';
 import { connecting, outcome, soon } from '../support/setup.ts';
 import { fixedRandom, World } from '../support/world.ts';

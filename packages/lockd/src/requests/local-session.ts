@@ -34,6 +34,10 @@ export class LocalSession implements CommandOwner {
   earlier: readonly number[] = [];
   /** Whether the client was asked to reattach. If so, its operations are ignored until it has done so. */
   isStale = false;
+  /** Whether the client has sent a later attach on the same connection. */
+  isReattaching = false;
+  /** Whether a snapshot has replaced entries that this attachment should have been notified of. */
+  hasMissedEvents = false;
   /**
    * Highest sequence number that the client has sent, and highest that was answered, since the session attached here.
    */
@@ -50,6 +54,8 @@ export class LocalSession implements CommandOwner {
   renewStamp: number | undefined;
   /** Time at which the renewal with `renewStamp` arrived, on this node's clock. */
   renewArrivedMs = 0;
+  /** Whether that renewal asks if the session's requests are still being written. */
+  wantsWriteReport = false;
 
   readonly #owner: LocalSessionOwner;
 

@@ -22,7 +22,7 @@ export interface RenewalDependencies {
   readonly peers: AppSender;
   readonly sessions: {
     /** Sends the client the acknowledgement of its renewal. */
-    renewed(session: number, stamp: number): void;
+    renewed(session: number, stamp: number, isLeader: boolean): void;
     /** The sessions attached here. Those with a `renewStamp` have a renewal without an acknowledgement. */
     attached(): Iterable<LocalSession>;
   };
@@ -139,7 +139,7 @@ export class Renewals {
     const remote = new Map<NodeId, number[]>();
     for (const { session, stamp, origin } of acks) {
       if (origin === undefined) {
-        this.#dependencies.sessions.renewed(session, stamp);
+        this.#dependencies.sessions.renewed(session, stamp, true);
         continue;
       }
       const list = remote.get(origin);

@@ -201,10 +201,11 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     kind: 'session',
     level: 1,
     ...OWN,
-    handle({ renewals }, responder, message) {
-      const session = responder.sessions.get(message[REQUEST.renew.session]);
-      if (session?.isAttached !== true || session.isStale) return;
+    handle({ sessions, renewals }, responder, message) {
+      const session = sessions.renewable(responder, message[REQUEST.renew.session]);
+      if (session === undefined) return;
       session.renewStamp = message[REQUEST.renew.stamp];
+      session.wantsWriteReport = message[REQUEST.renew.isWaiting] === true;
       renewals.add(session);
     },
   },

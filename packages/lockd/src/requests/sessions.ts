@@ -163,13 +163,25 @@ export class Sessions {
     responder.attachCount++;
     const local = new LocalSession(session, secret, epoch, responder, id, this.#owner);
     const before = responder.sessions.get(session);
-    if (before !== undefined)
+    if (before !== undefined) {
+      before.isReattaching = true;
       local.earlier = (before.isAttached ? before.earlier : [...before.earlier, before.epoch]).slice(-EPOCHS_KEPT);
+    }
     responder.sessions.set(session, local);
     const others = this.#attaching.get(session);
     if (others === undefined) this.#attaching.set(session, [local]);
     else others.push(local);
     this.#dependencies.route.add(command, local, ATTACH_TAG);
+  }
+
+  /**
+   * Returns the attachment through which this connection may renew the session. While its next attach waits for a log
+   * write, that is the previous one, which still gets every notification.
+   */
+  renewable(responder: Responder, session: number): LocalSession | undefined {
+    const local = this.#attached.get(session);
+    if (local?.responder !== responder || local.hasMissedEvents) return undefined;
+    return !local.isStale || local.isReattaching ? local : undefined;
   }
 
   connectionClosed(responder: Responder): void {
@@ -228,6 +240,7 @@ export class Sessions {
     const { table } = this.#dependencies;
     for (const nonce of [...this.#closedBeforeOpen.keys()]) this.#onOpenApplied(nonce);
     for (const local of [...this.#attached.values()]) {
+      local.hasMissedEvents = true;
       const epoch = table.epochOf(local.session);
       if (epoch === undefined) this.sessionEnded(local.session, 'ended while this node was behind the leader');
       else if (epoch > local.epoch) this.#dropLocal(local);
@@ -257,11 +270,14 @@ export class Sessions {
     }
   }
 
-  renewed(session: number, stamp: number): void {
+  /** Only the leader reports unanswered requests as being written. A follower may just be slow to apply them. */
+  renewed(session: number, stamp: number, isLeader = false): void {
     const local = this.#attached.get(session);
     if (local === undefined) return;
     if (local.renewStamp === stamp) local.renewStamp = undefined;
-    local.responder.send(['renewed', session, stamp]);
+    const newest = local.responder.sessions.get(session);
+    const isWriting = isLeader && local.wantsWriteReport && newest?.hasUnanswered === true && !newest.isStale;
+    local.responder.send(isWriting ? ['renewed', session, stamp, true] : ['renewed', session, stamp]);
   }
 
   // From the table, in log order (see TableSink)

@@ -276,6 +276,7 @@ export class GatewayFixture {
   givesLeaseGrace = true;
   /** If true, nodes do not know the members' client addresses. Otherwise a node's name is its address. */
   hidesAddresses = false;
+  #unwritten: Uint8Array[] | undefined;
 
   /** The content of every node's access file. */
   accessText: string | undefined;
@@ -344,10 +345,23 @@ export class GatewayFixture {
   propose(bytes: Uint8Array, start: number, ends: Uint32Array): ProposeResult {
     let from = start;
     for (const end of ends) {
-      this.add(bytes.slice(from + 1, end));
+      const entry = bytes.slice(from + 1, end);
+      if (this.#unwritten === undefined) this.add(entry);
+      else this.#unwritten.push(entry);
       from = end;
     }
     return { type: 'accepted', firstIndex: 1, term: this.term } as unknown as ProposeResult;
+  }
+
+  /** Commits no proposal until `resumeWrites`. Heartbeat rounds go on. */
+  stallWrites(): void {
+    this.#unwritten ??= [];
+  }
+
+  resumeWrites(): void {
+    for (const entry of this.#unwritten ?? []) this.add(entry);
+    this.#unwritten = undefined;
+    this.turn();
   }
 
   /** Adds an encoded command to the log. */

@@ -22,14 +22,14 @@ export const SDK_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         module: 'client/dist/session/lease-renewer',
-        find: 'acknowledged(stamp, hasGrace) {',
-        replace: 'acknowledged(stamp, hasGrace, now) {',
+        find: 'isOnActiveLink = true) {',
+        replace: 'isOnActiveLink, now) {',
       },
       { module: 'client/dist/session/lease-renewer', find: 'this.#since = sentAt;', replace: 'this.#since = now;' },
       {
         module: 'client/dist/session/session-manager',
-        find: 'this.#current.renewer?.acknowledged(stamp, this.#hasLeaseGrace);',
-        replace: 'this.#current.renewer?.acknowledged(stamp, this.#hasLeaseGrace, this.#host.timers.now());',
+        find: 'link.hasLeaseGrace, isActive);',
+        replace: 'link.hasLeaseGrace, isActive, timers.now());',
       },
     ],
     shownBy: { world: 'service', seed: 5, faults: ['client hears late, and is not heard then'] },

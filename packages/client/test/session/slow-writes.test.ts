@@ -1,0 +1,189 @@
+import type { ConnectOptions } from '@lockd/client';
+import { describe, expect, test, vi } from 'vitest';
+import { ScriptedCluster } from '../support/scripted-cluster.ts';
+import { connected, connecting, outcome, soon } from '../support/setup.ts';
+import { World } from '../support/world.ts';
+
+/** A client that holds a lock, with the events and warnings from then on. */
+async function holding(options: Partial<ConnectOptions> = {}) {
+  const scene = await connected(options);
+  const lock = await soon(scene.world, scene.client.acquire('held'));
+  const events: string[] = [];
+  for (const event of ['disconnected', 'suspect', 'lost'] as const) scene.client.on(event, () => events.push(event));
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  scene.cluster.dials.length = 0;
+  return { ...scene, lock, events, emitWarning };
+}
+
+describe('while the leader waits for a log write', () => {
+  test.for([{}, { sessionTtl: '2s' }, { sessionTtl: '1h' }, { onDisconnect: 'release' }] as const)(
+    'a client with the options %j keeps its connection and its locks, and sends each operation once',
+    async (options) => {
+      const { world, cluster, client, lock, events } = await holding(options);
+      cluster.stallWrites();
+      const acquiring = outcome(client.acquire('a', { wait: '5m', timeout: '5m' }));
+      await world.advance(100_000);
+      expect([lock.held, acquiring.state]).toEqual([true, 'pending']);
+      cluster.resumeWrites();
+      await world.settle();
+      expect(acquiring.value?.held).toBe(true);
+      expect([events, cluster.dials, cluster.attachesAsked]).toEqual([[], [], []]);
+      expect(cluster.sent('acquire')).toHaveLength(2);
+    },
+  );
+
+  test('a client whose reads keep the connection busy does not attach again', async () => {
+    const { world, cluster, client } = await holding({ sessionTtl: '1h' });
+    cluster.stallWrites();
+    void outcome(client.acquire('a'));
+    for (let read = 0; read < 70; read++) {
+      void outcome(client.inspect('x'));
+      await world.advance(100);
+    }
+    expect(cluster.attachesAsked).toEqual([]);
+  });
+
+  test('each stall causes one warning, and a timeout names the same causes', async () => {
+    const { world, cluster, client, emitWarning } = await holding();
+    const causes = expect.stringMatching(/waiting for a log write.* disk .* thread pool/);
+    for (const count of [1, 2]) {
+      cluster.stallWrites();
+      const trying = outcome(client.tryAcquire('a'));
+      await world.advance(4000);
+      expect(emitWarning).toHaveBeenCalledTimes(count - 1);
+      await world.advance(40_000);
+      expect(emitWarning).toHaveBeenCalledTimes(count);
+      expect(trying.error).toMatchObject({ message: causes });
+      cluster.resumeWrites();
+      await world.settle();
+      expect(cluster.holder('a')).toBeUndefined();
+    }
+    expect(emitWarning).toHaveBeenCalledWith(causes, expect.objectContaining({ code: 'LOCKD_SLOW_WRITES' }));
+  });
+
+  test('a client gives up its locks if no write ever completes', async () => {
+    const { world, cluster, client, lock } = await holding();
+    cluster.stallWrites();
+    void outcome(client.acquire('a'));
+    await world.advance(230_000);
+    expect(lock.held).toBe(true);
+    await world.advance(30_000);
+    expect(lock.held).toBe(false);
+  });
+
+  test('a new client gets a session although each write outlasts the silence timeout', async () => {
+    const world = new World();
+    const cluster = new ScriptedCluster(world);
+    const add = cluster.add.bind(cluster);
+    vi.spyOn(cluster, 'add').mockImplementation((bytes) => {
+      world.clock.after(
+        3000,
+        () => {
+          add(bytes);
+          cluster.turn();
+        },
+        false,
+      );
+    });
+    const opening = outcome(connecting(world, cluster));
+    await world.advance(9000);
+    const lock = outcome(opening.value!.acquire('a'));
+    await world.advance(7000);
+    cluster.breakConnections();
+    await world.advance(30_000);
+    expect(lock.value?.held).toBe(true);
+  });
+});
+
+describe('an operation that was really lost', () => {
+  test('is sent again after the silence timeout, on the same connection', async () => {
+    const { world, cluster, client } = await holding();
+    cluster.intercept = (_connection, [type]) => type === 'acquire';
+    const acquiring = outcome(client.acquire('a'));
+    await world.settle();
+    cluster.intercept = undefined;
+    await world.advance(2500);
+    expect(acquiring.value?.held).toBe(true);
+    expect(cluster.dials).toEqual([]);
+  });
+
+  test('is sent again although the leader is always writing later operations', async () => {
+    const { world, cluster, client } = await holding();
+    cluster.intercept = (_connection, [type]) => type === 'acquire';
+    const acquiring = outcome(client.acquire('a'));
+    await world.settle();
+    cluster.intercept = undefined;
+    for (let write = 0; write < 10; write++) {
+      cluster.stallWrites();
+      void outcome(client.acquire(`later ${write}`));
+      await world.advance(500);
+      cluster.resumeWrites();
+    }
+    expect(acquiring.value?.held).toBe(true);
+  });
+});
+
+describe('while an attach waits for a log write', () => {
+  /** The writes stall just as the leader changes, so the client moves to a node at which it cannot attach. */
+  async function moving(hasOperation = false) {
+    const scene = await holding();
+    const former = scene.cluster.session.connection!;
+    scene.cluster.stallWrites();
+    if (hasOperation) void outcome(scene.client.acquire('a'));
+    await scene.world.settle();
+    scene.cluster.elect('fake://n2');
+    await scene.world.advance(1000);
+    return { ...scene, former };
+  }
+
+  test.for([false, true])(
+    'the former connection carries the renewals, and closes after the attach (an operation is pending: %s)',
+    async (hasOperation) => {
+      const { world, cluster, client, lock, former } = await moving(hasOperation);
+      await world.advance(60_000);
+      cluster.resumeWrites();
+      await world.settle();
+      expect([lock.held, former.isOpen]).toEqual([true, false]);
+      expect((await soon(world, client.acquire('b'))).held).toBe(true);
+    },
+  );
+
+  test('the renewals end after two minutes', async () => {
+    const { world, lock, former } = await moving();
+    await world.advance(135_000);
+    expect([lock.held, former.isOpen]).toEqual([false, false]);
+  });
+
+  test('the renewals end when the former node reports the loss of a lock', async () => {
+    const { world, cluster, lock, former } = await moving();
+    const { session, handle } = cluster.holder('held')!;
+    former.push(['ended', session, handle, 'stolen']);
+    await world.advance(15_000);
+    expect(lock.held).toBe(false);
+  });
+
+  test('close() closes the former connection too', async () => {
+    const { world, cluster, client } = await moving();
+    void client.close();
+    await world.advance(60_000);
+    expect(cluster.connections.size).toBe(0);
+  });
+
+  test('a node whose table was replaced by a snapshot does not renew, because it may have skipped a loss', async () => {
+    const { world, cluster, lock } = await holding();
+    cluster.stallWrites();
+    cluster.node('fake://n1').requests.sessions.stateReplaced();
+    cluster.turn();
+    await world.advance(15_000);
+    expect(lock.held).toBe(false);
+  });
+
+  test('a node does not renew a client that ignores the request to reattach', async () => {
+    const { world, cluster, lock } = await holding();
+    cluster.loses = ([type]) => type === 'reattach';
+    cluster.node('fake://n1').requests.sessions.sessionDetached(cluster.session.id);
+    cluster.stallWrites();
+    await world.advance(15_000);
+    expect(lock.held).toBe(false);
+  });
+});
