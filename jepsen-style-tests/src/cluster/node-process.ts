@@ -106,7 +106,7 @@ export class NodeProcess {
     });
   }
 
-  send(message: number): void {
+  send(message: object): void {
     this.#process?.child.send(message);
   }
 

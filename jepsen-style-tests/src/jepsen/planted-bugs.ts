@@ -196,4 +196,12 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
     ...IN_APPLICATIONS,
     faults: ['stop-all'],
   },
+  {
+    name: 'slow-write-loses-locks',
+    what: 'a client stops renewing when a response waits for a slow write',
+    edits: [{ module: 'client/dist/session/stalls', find: 'SLOW_WRITE_MS = 120_000', replace: 'SLOW_WRITE_MS = 100' }],
+    check: 'messages explained',
+    ...IN_APPLICATIONS,
+    faults: ['full-pool'],
+  },
 ];

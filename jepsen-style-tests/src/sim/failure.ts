@@ -27,3 +27,10 @@ function commit(): string {
     return 'unknown';
   }
 }
+
+/** Keeps the warnings that injected faults are meant to cause from burying a failure. */
+export function hideWarningsOfFaults(): void {
+  process.removeAllListeners('warning').on('warning', ({ code, message }: NodeJS.ErrnoException) => {
+    if (code !== 'LOCKD_SLOW_WRITES') process.stderr.write(`[${code}] ${message}\n`);
+  });
+}

@@ -1,4 +1,5 @@
 import { wallMs } from '../clock.ts';
+import { hideWarningsOfFaults } from './failure.ts';
 import { parseOptions, USAGE } from './options.ts';
 import { bugNamed } from './planted/bugs.ts';
 import { plant } from './planted/plant.ts';
@@ -20,5 +21,6 @@ if (args.includes('--help') || args.includes('-h')) {
 } else if (options.planted === undefined || plant(options.planted)) {
   // Import the simulator last, because a bug must be injected before the code that it changes is loaded.
   const { run } = await import('./run.ts');
+  hideWarningsOfFaults();
   process.exitCode = await run(options);
 }

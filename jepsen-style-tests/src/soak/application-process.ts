@@ -1,12 +1,15 @@
 /** An application that uses `embed()` as the guides describe, and writes what it observes to the journal. */
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { closeSync, existsSync, openSync, read, readdirSync, statSync, unlinkSync, writeSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { HeldLock } from '@lockd/client';
 import { ticksOf } from '@lockd/client/protocol';
 import { createLogger, type EmbedOptions, embed } from 'lockd';
 import { every, monotonicNs, sleep, wallMs } from '../clock.ts';
 import { Random } from '../random.ts';
-import { type ApplicationSettings, type Progress, SCHEDULES } from './application.ts';
+import { type ApplicationSettings, type Blockade, type Progress, SCHEDULES } from './application.ts';
 import { type JobId, openJournal } from './journal.ts';
 
 const PERMITS = 2;
@@ -36,10 +39,28 @@ function writeLog(line: string): void {
 
 process.on('disconnect', () => process.exit(1));
 process.on('warning', (warning) => report('warning', warning));
-process.on('message', (blockMs: number) => {
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, blockMs);
-  progress.unblockedNs = monotonicNs();
+process.on('message', ({ of, forMs }: Blockade) => {
+  if (of === 'thread pool') void fillThreadPool(forMs);
+  else {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, forMs);
+    progress.unblockedNs = monotonicNs();
+  }
 });
+
+/** Occupies libuv's threads as a burst of password hashes does, but with reads of a pipe, which need no CPU. */
+async function fillThreadPool(forMs: number): Promise<void> {
+  const path = `${settings.journal}.${process.pid}.pipe`;
+  execFileSync('mkfifo', [path]);
+  const pipe = openSync(path, 'r+');
+  unlinkSync(path);
+  const threads = Number(process.env['UV_THREADPOOL_SIZE'] ?? 4);
+  const reads = Array.from({ length: threads }, () => promisify(read)(pipe, Buffer.alloc(1), 0, 1, null));
+  const wasFull = await Promise.race([stat(settings.journal).then(() => false), sleep(forMs).then(() => true)]);
+  writeSync(pipe, Buffer.alloc(threads));
+  await Promise.all(reads);
+  closeSync(pipe);
+  if (wasFull) progress.unblockedNs = monotonicNs();
+}
 
 const locks = await embed({
   ...options,

@@ -24,6 +24,12 @@ export interface ApplicationSettings {
   readonly sampleMs: number;
 }
 
+/** What the harness sends to an application: it shall block its event loop, or all threads of its pool. */
+export interface Blockade {
+  readonly of: 'event loop' | 'thread pool';
+  readonly forMs: number;
+}
+
 /** What an application sends to the harness, several times a second. */
 export interface Progress {
   /** Set if this process hosts a node. */
@@ -32,7 +38,7 @@ export interface Progress {
   servedNs: number;
   /** When it last held a lock for each of the `KINDS_OF_WORK`. */
   readonly workedNs: Record<string, number>;
-  /** When its event loop last resumed after `block-application`. */
+  /** When its last `Blockade` ended, if that had an effect. */
   unblockedNs: number;
 }
 

@@ -1,8 +1,9 @@
 import { waitFor } from '@lockd/testkit';
 import { monotonicNs, sleep } from '../clock.ts';
-import { type Fault, LEADER_WITHIN_MS, NOBODY_LEADS } from '../nemesis/fault.ts';
+import { type Fault, type FaultContext, LEADER_WITHIN_MS, NOBODY_LEADS } from '../nemesis/fault.ts';
 import { ALL_FAULTS } from '../nemesis/nemesis.ts';
-import { progressOf } from './application.ts';
+import type { Random } from '../random.ts';
+import { type Blockade, progressOf } from './application.ts';
 import type { Cause } from './journal.ts';
 
 export const SETUPS = ['machines', 'this-machine'] as const;
@@ -64,21 +65,33 @@ const pauseHost: Fault = {
   },
 };
 
+/** Blocks a part of these applications for longer than the session TTL, and waits until it runs again. */
+async function block(
+  of: Blockade['of'],
+  names: readonly string[],
+  { cluster, ttlMs }: FaultContext,
+  random: Random,
+): ReturnType<Fault['run']> {
+  const forMs = ttlMs + random.between(200, 2000);
+  const startNs = monotonicNs();
+  for (const name of names) cluster.node(name).send({ of, forMs } satisfies Blockade);
+  const hasResumed = (name: string): boolean => (progressOf(cluster.node(name))?.unblockedNs ?? 0) > startNs;
+  const hasEnded = await waitFor(() => names.every(hasResumed), forMs + HANG_MS);
+  return { target: names.join(', '), worked: hasEnded === true, evidence: `blocked for ${forMs} ms (TTL ${ttlMs} ms)` };
+}
+
 const blockApplication: Fault = {
   kind: 'block-application',
   track: 'server',
   what: "an application's event loop is blocked for longer than the session TTL, while its node runs on",
-  async run({ cluster, ttlMs }, random) {
-    const target = random.pick(cluster.names);
-    const forMs = ttlMs + random.between(200, 2000);
-    const startNs = monotonicNs();
-    cluster.node(target).send(forMs);
-    const hasEnded = await waitFor(
-      () => (progressOf(cluster.node(target))?.unblockedNs ?? 0) > startNs,
-      forMs + HANG_MS,
-    );
-    return { target, worked: hasEnded === true, evidence: `blocked for ${forMs} ms (TTL ${ttlMs} ms)` };
-  },
+  run: (context, random) => block('event loop', [random.pick(context.cluster.names)], context, random),
+};
+
+const fullPool: Fault = {
+  kind: 'full-pool',
+  track: 'server',
+  what: 'the thread pools of all applications are full for longer than the session TTL, so that no node can write',
+  run: (context, random) => block('thread pool', context.cluster.names, context, random),
 };
 
 function reused(...kinds: readonly string[]): readonly Fault[] {
@@ -90,6 +103,7 @@ const OF_BOTH = [
   ...reused('stall-leader', 'pause-follower', 'pause-all', 'disk-stall'),
   stopAll,
   blockApplication,
+  fullPool,
 ];
 
 export const SETUP_FAULTS: Readonly<Record<Setup, readonly Fault[]>> = {
@@ -101,9 +115,10 @@ export const SETUP_FAULTS: Readonly<Record<Setup, readonly Fault[]>> = {
   'this-machine': [...OF_BOTH, reload, stopAndWipe, pauseHost],
 };
 
-/** A deploy is no outage, so it must not cost a session or a lock. */
+/** A deploy and a full pool are no outages, so they must not cost a session or a lock. */
 export function causesOf({ kind }: Fault): readonly Cause[] {
   if (kind === 'deploy' || kind === 'rolling-restart') return ['stop'];
+  if (kind === 'full-pool') return ['disk'];
   if (kind.startsWith('stop')) return ['stop', 'outage'];
   // SIGSTOP also holds up a log write.
   return /^(?:disk|pause)/.test(kind) ? ['disk', 'outage'] : ['outage'];

@@ -19,6 +19,7 @@ const EXPLAINED_BY: Readonly<Record<string, readonly Cause[]>> = {
   // A run that a stop has interrupted, or that a slow disk has delayed, can reach the next tick.
   'warning LOCKD_SCHEDULE_LONG_RUN': ['stop', 'outage', 'disk'],
   'warning LOCKD_SCHEDULE_UNRECORDED': ['outage'],
+  'warning LOCKD_SLOW_WRITES': ['disk'],
   'log cannot reach a peer': ['stop', 'outage'],
   'log the link to a peer ended': ['stop', 'outage'],
   'log closed the link to an unresponsive peer': ['outage'],

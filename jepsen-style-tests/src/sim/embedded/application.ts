@@ -41,8 +41,13 @@ export class Application {
     if (setup.hasLockd !== false) this.#inMs(chance.between(1, 300), () => this.#run());
   }
 
+  /** The ID of the client's session, or 0. */
+  get session(): number {
+    return this.#client?.session ?? 0;
+  }
+
   get hasSession(): boolean {
-    return (this.#client?.session ?? 0) !== 0;
+    return this.session !== 0;
   }
 
   /** Calls `cluster.leave()`, and continues using locks. */

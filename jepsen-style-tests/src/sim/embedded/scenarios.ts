@@ -7,6 +7,7 @@ import { SHORT_PAUSE_MS } from './operator.ts';
 import type { Pod } from './pod.ts';
 import { RESTART_SCENARIOS } from './restarts.ts';
 import { ROLLOUT_SCENARIOS } from './rollouts.ts';
+import { SLOWNESS_SCENARIOS } from './slowness.ts';
 import type { Volume } from './volume.ts';
 
 /** The ways in which a run bootstraps its initial cluster of three instances. */
@@ -279,6 +280,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...MACHINE_SCENARIOS,
   ...BOOT_SCENARIOS,
   ...RESTART_SCENARIOS,
+  ...SLOWNESS_SCENARIOS,
 };
 
 export const EMBEDDED_FAULTS: readonly string[] = [...Object.keys(BEGINNINGS), ...Object.keys(SCENARIOS)];

@@ -27,6 +27,8 @@ export class Volume {
   #isMarkedAsCopy = false;
   #remembered: MemberRecord['cluster'] | undefined;
   #freeBytes = Number.MAX_SAFE_INTEGER;
+  /** Each sync takes this much longer, give or take 40%. */
+  slowMs = 0;
   /** The ids of all clusters whose data this volume has held. */
   readonly clusterIds: Set<string> = new Set();
 
@@ -201,6 +203,7 @@ export class Volume {
   }
 
   #newDisk(identity?: string): SimulatedDisk {
-    return newDisk(this.#parts.world, this.#chance, () => this.#chance.between(100, 3000), identity);
+    const syncUs = (): number => this.#chance.between(100 + 600 * this.slowMs, 3000 + 1400 * this.slowMs);
+    return newDisk(this.#parts.world, this.#chance, syncUs, identity);
   }
 }

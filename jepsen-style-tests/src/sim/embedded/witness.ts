@@ -28,6 +28,8 @@ export class Witness extends LoneClient<WitnessContext> {
   longestMs = 0;
   grants = 0;
   isMeasuring = false;
+  /** The `wait` of the test acquires. */
+  waitMs = 1000;
   #client: LockClient | undefined;
   #sessions = 0;
 
@@ -61,7 +63,7 @@ export class Witness extends LoneClient<WitnessContext> {
         if (this.anchor?.held !== true)
           this.anchor = await this.#client.acquire(`anchor ${this.#sessions}`, { wait: 1000 });
         history?.granted(this.host, this.anchor);
-        const lock = await this.#client.acquire(`probe ${this.#sessions}`, { wait: 1000 });
+        const lock = await this.#client.acquire(`probe ${this.#sessions}`, { wait: this.waitMs });
         this.grants += 1;
         await lock.release();
       } catch (error) {

@@ -10,6 +10,7 @@ import { READS_BUGS } from './bugs/reads.ts';
 import { RECOVERY_BUGS } from './bugs/recovery.ts';
 import { REPLICATION_BUGS } from './bugs/replication.ts';
 import { SDK_BUGS } from './bugs/sdk.ts';
+import { SLOWNESS_BUGS } from './bugs/slowness.ts';
 import { SNAPSHOTS_BUGS } from './bugs/snapshots.ts';
 import type { PlantedBug } from './planted-bug.ts';
 
@@ -26,6 +27,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...LOCK_TABLE_BUGS,
   ...LEASES_BUGS,
   ...SDK_BUGS,
+  ...SLOWNESS_BUGS,
   ...LEVELS_BUGS,
   ...RECOVERY_BUGS,
   ...AUTOPILOT_BUGS,

@@ -35,6 +35,7 @@ export const SERVICE_FAULTS: readonly string[] = [
   'leader stalled beyond the TTL',
   'node suspended',
   'disk stalled',
+  'all disks stalled',
   'slow disk',
   'write error',
   'full disk',
@@ -298,6 +299,9 @@ export class ServiceNemesis {
         break;
       case 'disk stalled':
         this.#members.stallDisk(chance.oneIn(2) ? leader : node, chance.between(50_000, 3 * SECOND_US));
+        break;
+      case 'all disks stalled':
+        for (const each of this.#nodes) this.#members.stallDisk(each, chance.between(SECOND_US, beyondTtlUs));
         break;
       case 'node suspended':
         this.#members.suspend(chance.oneIn(2) ? leader : node, chance.between(200_000, 2 * beyondTtlUs));

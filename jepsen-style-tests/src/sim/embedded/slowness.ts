@@ -1,0 +1,101 @@
+/** Scenarios in which the writes of all voters are slow or stalled, as when an application fills its thread pools. */
+import { expectThat } from '../world/violation.ts';
+import type { Fleet, Scenario } from './fleet.ts';
+import type { Pod } from './pod.ts';
+
+export const SLOWNESS_SCENARIOS: Readonly<Record<string, Scenario>> = {
+  'every write is slow': {
+    instances: 3,
+    run: (fleet) =>
+      keepingSessions(fleet, async () => {
+        slowDown(fleet, fleet.chance.pick([400, 700, 2000]));
+        await expectProgress(fleet);
+        slowDown(fleet, 0);
+      }),
+  },
+
+  'the leader dies while every write is slow': {
+    instances: 3,
+    async run(fleet) {
+      slowDown(fleet, fleet.chance.pick([400, 700]));
+      await fleet.pass(fleet.chance.below(4000));
+      leaderOf(fleet).kill();
+      await expectProgress(fleet);
+      slowDown(fleet, 0);
+      fleet.start();
+    },
+  },
+
+  'every write stalls': {
+    instances: 3,
+    run: (fleet) =>
+      keepingSessions(fleet, async () => {
+        await stallLeader(fleet);
+        // The others store the leader's last entry quickly, and stall before its write is overdue.
+        await fleet.pass(fleet.chance.below(250));
+        await stallAll(fleet);
+      }),
+  },
+
+  'every write stalls while the clients move to a new leader': {
+    instances: 3,
+    run: (fleet) =>
+      keepingSessions(fleet, async () => {
+        const first = await stallLeader(fleet);
+        const { world } = fleet;
+        const hasMoved = (): boolean => fleet.pods.some((pod) => pod !== first && pod.leads);
+        await world.run(world.nowUs + 2_000_000, hasMoved);
+        expectThat(hasMoved(), 'a leader with a hung disk is replaced');
+        await fleet.pass(fleet.chance.pick([0, fleet.chance.below(150)]));
+        await stallAll(fleet);
+      }),
+  },
+};
+
+function leaderOf(fleet: Fleet): Pod {
+  const leader = fleet.pods.find((pod) => pod.leads);
+  expectThat(leader !== undefined, 'the cluster has a leader');
+  return leader as Pod;
+}
+
+function slowDown(fleet: Fleet, ms: number): void {
+  for (const { volume } of fleet.pods) volume.slowMs = ms;
+}
+
+/** Stalls the leader's disk, and returns the leader once a write is stuck there. */
+async function stallLeader(fleet: Fleet): Promise<Pod> {
+  const leader = leaderOf(fleet);
+  leader.volume.disk?.holdSyncs();
+  await fleet.until('a write', 5000, () => (leader.controller?.service?.driver.pendingWriteMs ?? 0) > 10);
+  return leader;
+}
+
+async function stallAll(fleet: Fleet): Promise<void> {
+  const disks = fleet.pods.map(({ volume }) => volume.disk);
+  for (const disk of disks) disk?.holdSyncs();
+  await fleet.pass(fleet.chance.between(6000, 30_000));
+  for (const disk of disks) disk?.releaseSyncs();
+  fleet.world.touch();
+}
+
+async function expectProgress(fleet: Fleet): Promise<void> {
+  const { witness } = fleet;
+  const { waitMs } = witness;
+  witness.waitMs = 10_000;
+  for (let round = 0; round < 4; round++) {
+    const { grants } = witness;
+    await fleet.until('a grant in spite of slow writes', 25_000, () => witness.grants > grants);
+  }
+  witness.waitMs = waitMs;
+}
+
+/** Checks that no application loses its session, and with it its locks, because of `fault`. */
+async function keepingSessions(fleet: Fleet, fault: () => Promise<void>): Promise<void> {
+  const sessions = (): string => fleet.pods.flatMap((pod) => pod.applications.map(({ session }) => session)).join();
+  // A session that the previous scenario has interrupted may still expire.
+  await fleet.expectGrants(fleet.pods);
+  const before = sessions();
+  await fault();
+  await fleet.expectGrants(fleet.pods);
+  expectThat(sessions() === before, 'slow writes cost no session');
+}

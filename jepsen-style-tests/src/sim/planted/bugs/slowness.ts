@@ -1,0 +1,25 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+/** Bugs that answer a slow write with an election or an attach, which need more writes. */
+export const SLOWNESS_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'slow-leader-abdicates',
+    what: 'a leader steps down for a slow write although the others are as slow',
+    edits: [{ module: 'raft/dist/core/roles/leader', find: 'if (hasTransferFailed ||', replace: 'if (true ||' }],
+    shownBy: { world: 'embedded', seed: 1, faults: ['every write is slow'] },
+  },
+  {
+    name: 'stalled-followers-depose',
+    what: 'a leader steps down for stalled followers that cannot elect another',
+    edits: [{ module: 'raft/dist/core/replication', find: 'this.mayOthersElect(this.#mayStore)', replace: 'true' }],
+    shownBy: { world: 'embedded', seed: 1, faults: ['every write stalls'] },
+  },
+  {
+    name: 'renewals-wait-for-attach',
+    what: 'a client closes its connection before the session is attached to the next one',
+    edits: [
+      { module: 'client/dist/connection/connector', find: 'this.#owner.sessions.isRenewedOn(link)', replace: 'false' },
+    ],
+    shownBy: { world: 'embedded', seed: 1, faults: ['every write stalls while the clients move to a new leader'] },
+  },
+];

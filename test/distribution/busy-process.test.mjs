@@ -1,0 +1,153 @@
+// Real applications whose thread pools delay the log writes of their nodes.
+
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { Release, reservePorts, Subprocess, until } from '../../tools/testkit/index.js';
+import { archive } from './archive.ts';
+
+const APP = fileURLToPath(new URL('busy-process-app.mjs', import.meta.url));
+/** Only guards against a hang. */
+const HANG_MS = 240_000;
+/** The simulator covers these cases in every run. */
+const FULL = { tags: 'full' };
+
+let work;
+
+beforeAll(() => {
+  work = mkdtempSync(join(tmpdir(), 'lockd-busy-'));
+  execFileSync('tar', ['-xzf', archive, '-C', work]);
+});
+afterAll(() => rmSync(work, { recursive: true, force: true }));
+
+const newFolder = () => mkdtempSync(join(work, 'data-'));
+
+/** Starts an application, and returns a function that runs one of its commands. */
+async function start({ onTestFinished }, settings, entry = pathToFileURL(join(work, 'package/dist/esm/index.js'))) {
+  const app = new Subprocess(process.execPath, [APP, JSON.stringify({ ...settings, entry })], {
+    cwd: work,
+    env: { ...process.env, UV_THREADPOOL_SIZE: '4' },
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+  });
+  onTestFinished(() => app.stop());
+  await app.event('ready', HANG_MS);
+  const exited = app.exited.then(() => [{ error: `the process has exited: ${app.stderr}` }]);
+  return async (...command) => {
+    app.child.send(command);
+    const [{ value, error }] = await Promise.race([once(app.child, 'message'), exited]);
+    if (error !== undefined) throw new Error(error);
+    return value;
+  };
+}
+
+const inAll = (apps, ...command) => Promise.all(apps.map((app) => app(...command)));
+
+async function working(apps, voters) {
+  await until('all voters', async () => (await inAll(apps, 'voters')).every((count) => count === voters), HANG_MS, 200);
+  await inAll(apps, 'work');
+  await afterGrants(apps);
+  return apps;
+}
+
+async function threeVoters(context, more, lastEntry) {
+  const port = await reservePorts(103);
+  const peers = [0, 1, 2].map((at) => `127.0.0.1:${port + at}`);
+  const shared = { peers, secret: '6f1c9a0be3d74258'.repeat(4), minVoters: 3, ...more };
+  const apps = [];
+  for (const at of peers.keys()) {
+    const options = { ...shared, port: port + at, dataDir: newFolder() };
+    apps.push(await start(context, { options }, at === 2 ? lastEntry : undefined));
+  }
+  await apps[0]('init');
+  return working(apps, 3);
+}
+
+/** Waits until each application has got another lock, and returns what they have seen. */
+async function afterGrants(apps) {
+  const before = await inAll(apps, 'seen');
+  const look = async () => {
+    const seen = await inAll(apps, 'seen');
+    return seen.every(({ grants }, at) => grants > before[at].grants) && seen;
+  };
+  return until('a grant in each application', look, HANG_MS, 200);
+}
+
+async function expectNoLoss(apps) {
+  const seen = await afterGrants(apps);
+  expect(seen.map(({ isHeld }) => isHeld)).toEqual(apps.map(() => true));
+  return seen;
+}
+
+describe.concurrent('busy thread pools', () => {
+  test('three voters that are 700 ms behind for 40 s keep granting, and lose no lock', FULL, async (context) => {
+    const apps = await threeVoters(context);
+    await inAll(apps, 'lag', 700, 40_000);
+    // A call fails after 30 s without a grant.
+    for (const { errors } of await expectNoLoss(apps)) expect(errors).toEqual([]);
+  });
+
+  test('three pools that are full for 30 s cost no lock, and each application warns', async (context) => {
+    const apps = await threeVoters(context);
+    await inAll(apps, 'fill', 30_000, 0);
+    for (const { warnings } of await expectNoLoss(apps)) expect(warnings).toContain('LOCKD_SLOW_WRITES');
+  });
+
+  test.for([200, 1000, 5000])('three pools that fill %i ms apart cost no lock', FULL, async (apartMs, context) => {
+    const apps = await threeVoters(context);
+    await Promise.all(apps.map((app, at) => app('fill', 30_000, at * apartMs)));
+    await expectNoLoss(apps);
+  });
+
+  test("three full pools cost no lock with onDisconnect: 'release'", FULL, async (context) => {
+    const apps = await threeVoters(context, { onDisconnect: 'release' });
+    await inAll(apps, 'fill', 30_000, 0);
+    await expectNoLoss(apps);
+  });
+
+  test('beside an instance of 0.7.0, the others keep their locks, and all recover', FULL, async (context) => {
+    const release = new Release('0.7.0');
+    context.onTestFinished(() => release.remove());
+    const apps = await threeVoters(context, {}, release.urlOf('lockd/dist/esm/index.js'));
+    // If the old instance leads, this makes it step down.
+    await apps[2]('fill', 4000, 0);
+    await afterGrants(apps);
+    await inAll(apps, 'fill', 30_000, 0);
+    await afterGrants(apps);
+    await expectNoLoss(apps.slice(0, 2));
+  });
+
+  test('five voters lose no lock while their pools are behind, and then full', FULL, async (context) => {
+    const port = await reservePorts(10);
+    const host = '127.0.0.1';
+    const initialCluster = [0, 1, 2, 3, 4].map((at) => [`n${at}`, `${host}:${port + at}`]);
+    const starts = initialCluster.map(([name], at) => {
+      const listeners = { listenPeer: { host, port: port + at }, listenClient: { host, port: port + 5 + at } };
+      return start(context, { node: { name, initialCluster, dataDir: newFolder(), ...listeners } });
+    });
+    const apps = await working(await Promise.all(starts), 5);
+    await inAll(apps, 'lag', 700, 15_000);
+    await inAll(apps, 'fill', 30_000, 0);
+    await expectNoLoss(apps);
+  });
+
+  for (const { seconds, ...testOptions } of [{ seconds: 25 }, { seconds: 65, ...FULL }])
+    test(
+      `a job that fills the host's pool for ${seconds} s runs once, and costs no lock`,
+      testOptions,
+      async (context) => {
+        const options = { peers: 'this-machine', port: await reservePorts(1), dataDir: newFolder() };
+        const apps = await working([await start(context, { options }), await start(context, { options })], 1);
+        const [host] = apps;
+        await host('fillInJob', 1000 * seconds);
+        await until('the job to finish', async () => (await host('seen')).finishedRuns > 0, HANG_MS, 500);
+        await until('its record', async () => (await host('schedules'))[0].state === 'ok', HANG_MS, 500);
+        const [{ runs }, { errors }] = await expectNoLoss(apps);
+        expect(runs).toBe(1);
+        for (const message of errors) expect(message).toContain('thread pool');
+      },
+    );
+});
