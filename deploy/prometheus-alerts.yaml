@@ -164,7 +164,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The disk of {{ $labels.instance }} is stalled"
-          description: A log write does not finish. Check the device, or replace the member.
+          description: A log write does not finish. Check the device, or replace the member. An embedded node also waits if the application fills its thread pool.
       - alert: LockdSlowNetwork
         expr: histogram_quantile(0.99, rate(lockd_peer_round_trip_seconds_bucket[5m])) > 0.25
         for: 10m
