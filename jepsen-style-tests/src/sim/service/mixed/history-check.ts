@@ -59,12 +59,14 @@ export class HistoryCheck {
     }
   }
 
-  #problemOf(name: string, { since, until, mode, session, cause }: PastHold): string | undefined {
+  #problemOf(name: string, { since, until, mode, session, cause, metadata }: PastHold): string | undefined {
     const { requests } = this.#observer;
     const earlier = requests.filter(
       ({ names, askedMs }) => names.includes(name) && this.#originMs + askedMs <= since + DELAY_MS,
     );
-    if (!earlier.some(({ limit }) => (limit !== undefined) === (mode === 'permit')))
+    // The observer learns of a schedule's request only if its function starts, and a thief can come before that.
+    const isStolenTick = cause === 'stolen' && metadata?.['lockd.schedule'] !== undefined;
+    if (!isStolenTick && !earlier.some(({ limit }) => (limit !== undefined) === (mode === 'permit')))
       return 'nobody had requested it by then';
     if (cause === 'stolen' && !requests.some(({ options }) => options.steal !== undefined))
       return 'nobody has stolen a lock';
