@@ -44,6 +44,13 @@ const thorough = [
   'test/{released-types,unloading-page}.test.ts',
 ];
 const isQuick = process.env['QUICK_TESTS'] === '1';
+
+/** Slow files that test the test tools and the benchmarks. They run only with FULL_TESTS=1, like the tag `full`. */
+const full = [
+  'bench/test/{contention,cost,crash,embedded-gaps,paired}.slow.test.ts',
+  'jepsen-style-tests/test/embedded-run.slow.test.ts',
+  'jepsen-style-tests/test/sim/{planted,shrink-planted}.slow.test.ts',
+];
 const isFull = process.env['FULL_TESTS'] === '1';
 
 /** Tests that take too long for `npm test`. CI runs them afterwards, with `npm run test:slow`. */
@@ -72,7 +79,7 @@ export default defineConfig({
       // For a slow test that repeats another, or that tests a test tool. Only `.ci/run --full` runs it.
       { name: 'full', ...(!isFull && { skip: true }) },
     ],
-    exclude: [...configDefaults.exclude, ...(isQuick ? thorough : [])],
+    exclude: [...configDefaults.exclude, ...(isQuick ? thorough : []), ...(isFull ? [] : full)],
     // These only detect a hang. On a busy machine, a test can take ten times as long as usual.
     testTimeout: 120_000,
     hookTimeout: 120_000,
