@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { Fleet } from '../../src/sim/embedded/fleet.ts';
+import { splitByClone } from '../../src/sim/embedded/machines.ts';
 import { SHORT_PAUSE_MS } from '../../src/sim/embedded/operator.ts';
 import type { Pod } from '../../src/sim/embedded/pod.ts';
 import { loseAnyMachine } from '../../src/sim/embedded/restarts.ts';
@@ -29,9 +30,17 @@ test('simulated embedded instances complete their first deploy although DNS look
 }, 240_000);
 
 test('the corruption check replaces a member that a cloned voter had elected beside another leader', async () => {
-  const result = await simulateEmbedded({ seed: 20_261_229_478 });
-  expect(result.failure?.message).toBeUndefined();
-  expect(result.counts['fork left twin entries']).toBe(1);
+  const scenario = { instances: 3, mayLoseLocks: true, run: splitByClone } as const;
+  let twins = 0;
+  // The two leaders have the same term in most of the runs.
+  for (const seed of [1, 2, 3]) {
+    const result = await runOnce({ seed }, undefined, { nodes: 3, clients: 1, restless: [] }, (parts) =>
+      runOf({ seed }, new Fleet(seed, parts), BEGINNINGS, { scenario }, 1),
+    );
+    expect(result.failure?.message).toBeUndefined();
+    twins += result.counts['fork left twin entries'] ?? 0;
+  }
+  expect(twins).toBeGreaterThan(0);
 }, 240_000);
 
 test('a partitioned embedded instance gets locks again after its cluster was replaced twice with lockd init --replaces', async () => {

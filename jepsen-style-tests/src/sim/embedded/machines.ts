@@ -342,3 +342,18 @@ export const MACHINE_SCENARIOS: Readonly<Record<string, Scenario>> = {
     },
   },
 };
+
+/** The leader and a clone of its disk restart on two sides of a partition, and each side elects a leader. */
+export async function splitByClone(fleet: Fleet): Promise<void> {
+  const machines = new Machines(fleet);
+  const leader = fleet.pods.find(({ leads }) => leads) as Pod;
+  leader.crash();
+  const [apart] = fleet.pods as [Pod];
+  const volume = leader.volume.duplicate(true);
+  machines.start(leader);
+  const clone = fleet.start({ volume });
+  machines.all.push(clone);
+  fleet.context.internet.isolate([apart.host, clone.host]);
+  await fleet.pass(20_000);
+  await machines.recover();
+}

@@ -25,6 +25,8 @@ export interface ServiceAddresses {
 
 /** Time that a stopping node waits for in-flight requests. */
 const DRAIN_MS = 500;
+/** The link to a member that has merely frozen closes before this time. */
+const IGNORED_MS = 7000;
 
 /**
  * A node for which the caller provides the network listeners and the storage. Call `open` first, and call `start` once
@@ -142,11 +144,17 @@ export class NodeService {
     return this.#parts.requests.cluster.members();
   }
 
-  /** Returns the other members, and whether this node has a link to each. */
+  /**
+   * Returns the other members, and whether this node has a link to each. For a leader, a link counts only if the member
+   * responds to its heartbeats. After a disk was cloned, that member may lead the same term, and ignore them.
+   */
   peers(): { readonly name: string; readonly client: string | null; readonly isConnected: boolean }[] {
-    const { transport } = this.#parts;
+    const { transport, driver, clock } = this.#parts;
+    const nowMs = clock.nowMs();
+    const isConnected = (node: NodeId): boolean =>
+      transport.isConnected(node) && nowMs - (driver.progressOf(node)?.lastHeardMs ?? nowMs) < IGNORED_MS;
     const others = this.members().filter(({ name }) => name !== this.name);
-    return others.map(({ name, client }) => ({ name, client, isConnected: transport.isConnected(name as NodeId) }));
+    return others.map(({ name, client }) => ({ name, client, isConnected: isConnected(name as NodeId) }));
   }
 
   /** Returns the lock history, merged from all members. Resolves to undefined if too many reads are in progress. */

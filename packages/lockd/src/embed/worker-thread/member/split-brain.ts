@@ -7,8 +7,8 @@ import type { DiscoveryResult } from '../../discovery/discovery-result.ts';
 import { addressOf, type ClusterRecord, isSuccessor, type LogReport, type Report } from '../../discovery/protocol.ts';
 
 /**
- * Two leaders that coexist for this long prove a split brain, because a deposed leader steps down within two election
- * timeouts.
+ * Two leaders that coexist for this long prove a split brain, because a deposed leader steps down within its election
+ * timeout, which is 4 s at the longest backoff.
  */
 const FORK_AFTER_MS = 5000;
 /**
