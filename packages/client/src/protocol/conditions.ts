@@ -22,6 +22,7 @@ export const CONDITION_EFFECTS = {
   'token-file-invalid': 'prevents-restart',
   'certificate-invalid': 'prevents-restart',
   'access-files-differ': 'warning',
+  'token-file-deprecated': 'warning',
   'quotas-not-enforced': 'warning',
   connectivity: 'warning',
   'split-brain-risk': 'warning',

@@ -5,7 +5,8 @@ import { connect } from '@lockd/client';
 import { tokensIn } from '@lockd/client/protocol';
 import { until } from '@lockd/testkit';
 import { RawClient } from '@lockd/testkit/raw-client';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import fc from 'fast-check';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { TokenSettings } from '../../src/config/config.ts';
 import type { NodeConfiguration } from '../../src/config/settings.ts';
 import { ClientTokens } from '../../src/gateway/credentials.ts';
@@ -14,6 +15,7 @@ import { createLogger } from '../../src/support/log.ts';
 import { configurations } from '../support/embedded.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { TestNodes } from '../support/nodes.ts';
+import { runMain } from '../support/run-main.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -115,14 +117,7 @@ describe('the auth tokens of a node', () => {
     expect(() => tokensOf({ clientTokenFiles: [write('tokens', comment)] })).toThrow(/every line is a comment/);
   });
 
-  test.each([
-    '#9f86d081884c7d659a2feaa0c55ad015',
-    '#Zk3v+Qm8Tt1/x0LbR7yHcw==',
-    '#k9$Lq2!vX7@pW4z',
-    '#9f86d081884c7d65',
-    '#t7GmQ2xRbN8cLw4ZsYh0PdK5uVe3JaF6',
-    '#0b9c1f52-7d1e-4c8a-9a55-3e2f6b7c8d90',
-  ])(
+  test.each(['#k9$Lq2!vX7@pW4z', '#t7GmQ2xRbN8cLw4ZsYh0PdK5uVe3JaF6'])(
     'a node accepts the random-looking line %s of a token file despite its #, and warns with the line number',
     (secret) => {
       const { tokens, lines } = tokensOf({ clientTokenFiles: [write('tokens', `# team\n\n${secret}\n`)] });
@@ -132,6 +127,50 @@ describe('the auth tokens of a node', () => {
       expect(tokensIn(`# team\n${secret}\nother`)[0]).toBe(secret);
     },
   );
+
+  test('a generated auth token that is commented out opens nothing, and no client sends it', () => {
+    const bytes = (minLength: number, maxLength: number) =>
+      fc.noBias(fc.uint8Array({ minLength, maxLength, size: 'max' })).map((each) => Buffer.from(each));
+    const generated = fc.oneof(
+      bytes(4, 64).map((each) => each.toString('hex')),
+      bytes(4, 64).map((each) => each.toString('hex').toUpperCase()),
+      fc.uuid(),
+      bytes(8, 64)
+        .map((each) => each.toString('base64'))
+        .filter((text) => text.endsWith('=')),
+      bytes(32, 32).map((each) => `${each.toString('base64url')}=`),
+      bytes(32, 32).map((each) => `lockd_${each.toString('base64url')}`),
+    );
+    const forms = fc.constantFrom('#T', '##T', ' #T \r', '#"T"', "#'T'", '#"#T"', '#T # until March');
+    fc.assert(
+      fc.property(generated, forms, (token, form) => {
+        const line = form.replace('T', token);
+        const { tokens } = tokensOf({ clientTokenFiles: [write('tokens', `${line}\nnew\n`)] });
+        expect([line, token, `#${token}`, 'new'].filter((each) => accepts(tokens, each))).toEqual(['new']);
+        expect(tokensIn(`${line}\nnew\n`)).toEqual(['new']);
+        expect(() => tokensIn(line)).toThrow(/only comments/);
+      }),
+    );
+  });
+
+  test('lockd status warns of an unquoted auth token that begins with #, until it is quoted', async () => {
+    const token = '#k9$Lq2!vX7@pW4z';
+    const file = write('tokens', token);
+    const cluster = await TestNodes.start(1, { clientTokenFiles: [file] });
+    onTestFinished(() => cluster.stop());
+    const { clientUrl } = await cluster.leader();
+    const status = () => runMain('status', '--endpoints', clientUrl, '--credentials-file', file);
+    const { code, stdout, stderr } = await status();
+    expect([code, stdout, stderr]).toEqual([
+      0,
+      expect.stringMatching(/Warning: .*--client-token-file .*deprecated/),
+      expect.stringMatching(/--credentials-file .*deprecated/),
+    ]);
+    expect(stdout + stderr).not.toContain(token.slice(1));
+    write('tokens', `"${token}"`);
+    await until('the end of the warning', async () => !(await status()).stdout.includes('deprecated'));
+    expect(await status()).toMatchObject({ code: 0, stderr: '' });
+  });
 
   test('a trailing # comment in a token file is not part of the auth token, unless the remaining token would be too short', () => {
     const file = write('tokens', '# bare CR\rlong-enough # until March\rmy # passphrase\r');

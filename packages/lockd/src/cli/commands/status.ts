@@ -17,7 +17,7 @@ import {
   statusExitCode,
 } from '../client/cluster-status.ts';
 import { endpointsOf, peersOf, usesDefaultEndpoints } from '../client/target.ts';
-import { print, printJson, table } from '../common/output.ts';
+import { print, printError, printJson, table } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { accessWarnings, describeUsage } from './status-access.ts';
 
@@ -26,7 +26,13 @@ const HEADER = 'NODE ROLE TERM COMMITTED APPLIED HELD WAITING SESSIONS CLIENTS V
 /** `lockd status [--check]` */
 export async function showStatus(settings: Settings): Promise<number> {
   const areDefaults = usesDefaultEndpoints(settings);
-  const status = await clusterStatus(await endpointsOf(settings), accessOf(settings), realClock, areDefaults);
+  const endpoints = await endpointsOf(settings);
+  const access = accessOf(settings);
+  if (access.credentialsFile !== undefined && access.credentials?.trim().startsWith('#') === true)
+    printError(
+      'lockd: a line of --credentials-file begins with # and is sent as the auth token, which is deprecated: delete it, or put it in double quotes to keep it',
+    );
+  const status = await clusterStatus(endpoints, access, realClock, areDefaults);
   // Import on demand, because only --check needs the SDK, which is slow to load.
   const { check, exitCode } = settings.flag('check')
     ? await (await import('./status-check.ts')).statusCheck(status, settings)
