@@ -1,8 +1,25 @@
 import { printable } from '@lockd/client/protocol';
 
-/** Quotes `text` for a shell command that a message suggests. Invisible characters use Bash's `$'\u200b'` syntax. */
+/** An escaped backslash, or a run of the escapes that `printable` writes. */
+const ESCAPES = /\\\\|((?:\\u[\da-f]{4})+)/g;
+
+/**
+ * Quotes `text` for a shell command that a message suggests. Invisible characters become UTF-8 bytes, as in Bash's
+ * `$'\xc2\xa0'`, because Bash decodes `\u00a0` only in a UTF-8 locale.
+ */
 export function shellWord(text: string): string {
   if (/^[\w@%+:,./-]+$/.test(text)) return text;
   if (printable(text) === text) return `'${text.replaceAll("'", String.raw`'\''`)}'`;
-  return `$'${printable(text.replace(/[\\']/g, String.raw`\$&`))}'`;
+  const escaped = printable(text.replace(/[\\']/g, String.raw`\$&`)).replace(
+    ESCAPES,
+    (match, run: string | undefined) =>
+      run === undefined ? match : Array.from(JSON.parse(`"${run}"`) as string, bytesOf).join(''),
+  );
+  return `$'${escaped}'`;
+}
+
+function bytesOf(character: string): string {
+  // No argument can contain these. They stay visible, because a NUL byte would cut the word to another lock's name.
+  if (character === '\0' || /\p{Surrogate}/u.test(character)) return `\\${printable(character)}`;
+  return Array.from(new TextEncoder().encode(character), (byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('');
 }

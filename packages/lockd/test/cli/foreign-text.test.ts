@@ -101,7 +101,7 @@ test('CLI commands show how to quote a lock name if the user passes its escaped 
   await client.acquire('nightly\r');
   for (const command of [inspect, why]) await command(String.raw`nightly\r`, settings);
   await release(String.raw`nightly\r`, forced);
-  const remedy = String.raw`lockd: "nightly\r" is in use: write it as $'nightly\u000d' in bash`;
+  const remedy = String.raw`lockd: "nightly\r" is in use: write it as $'nightly\x0d' in bash`;
   expect(notes).toBe(`${remedy}\n`.repeat(3));
   await client.close();
   notes = '';

@@ -81,9 +81,6 @@ export async function pauseSchedule(name: string, settings: Settings): Promise<n
     print(
       `${printable(name, 'name')} is paused until ${zonedTime(until)}. lockd schedules resume NAME ends the pause early.`,
     );
-  printError(
-    'lockd: instances older than 0.7 pause too, but afterwards run the latest tick or report it as missed, and may report a gap. Older nodes list the job as overdue',
-  );
   return EXIT.ok;
 }
 

@@ -152,6 +152,7 @@ test('lockd schedules pause waits for a run, and the pause is shown until resume
     await until('the pause waits', async () => (await client.inspect('p')).waiterCount === 1);
     await run.release();
     expect(await pausing).toMatchObject({ code: 0, stdout: expect.stringContaining('p is paused until') });
+    expect((await pausing).stderr).toMatch(/^(?:.*is not paused yet.*\n)?$/);
     expect((await lockd('schedules', 'p')).stdout).toMatch(/\np +paused .* paused by \S+@\S+, ends in /);
     expect((await lockd('why', 'p')).stdout).toMatch(/It is paused by \S+ until .*migration.*schedules resume p/s);
     expect((await lockd('inspect', 'p')).stdout).toContain(': pause of the schedule');
@@ -162,7 +163,20 @@ test('lockd schedules pause waits for a run, and the pause is shown until resume
   }
 });
 
+test.each(['pause', 'resume'])('lockd schedules %s without a name lists that prefix, with a hint', async (word) => {
+  await record(`${word}-parser`, ...keys.run(0), keys.exists(1));
+  for (const args of [[word], [word, '--check', '--not-empty'], ['-o', 'json', word], ['--', word]])
+    expect(await runMain('schedules', '--endpoints', endpoint, ...args)).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining(`${word}-parser`),
+      stderr: expect.stringContaining(`use lockd schedules ${word} NAME`),
+    });
+  expect((await runMain('schedules', word, '--help')).stdout).toContain(`schedules ${word} [options] <NAME>`);
+});
+
 test.each([
+  ['pause --for 1h', 64],
+  ['resume --reason done', 64],
   ['pause a/good', 64],
   ['pause a/good --for 8d', 64],
   ['pause good --for 1h', 1],

@@ -64,7 +64,7 @@ describe('lockd why', () => {
       "lockd release --force 'a b'",
       String.raw`lockd release --force 'x'\''; rm -rf ~'`,
       'lockd release --force -- -o',
-      String.raw`lockd release --force $'a\u000a\u202e'`,
+      String.raw`lockd release --force $'a\x0a\xe2\x80\xae'`,
     ]);
     expect(explain([nothing], 0)).toEqual(['report is free.']);
   });
