@@ -120,7 +120,7 @@ export const WARNINGS = {
   // One machine
   LOCKD_SHARED_PORT: {
     meaning:
-      'Two applications, or two git checkouts of one, use the same port, so they share locks and `once` records.',
+      'Two applications use the default port, or two checkouts of one application use the same port. They share locks, schedules and `once` records. Two folders count as two checkouts if their git working trees or their values of `NODE_ENV` differ. Clones in one folder named `releases` count as one working tree.',
     cure: 'Give each its own `port`.',
   },
   LOCKD_CLUSTER_ID: {
