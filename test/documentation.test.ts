@@ -34,6 +34,7 @@ describe('CLI flags in the manual', () => {
     '--require',
     '--rm',
     '--scale',
+    '--signal',
     '--user',
     '--watch',
   ];
@@ -98,4 +99,13 @@ test('docs/README.md links to every page under docs/', () => {
     (page) => page.startsWith('docs/') && page !== index && !textOf(index).includes(`](${page.slice('docs/'.length)})`),
   );
   expect(unlisted).toEqual([]);
+});
+
+test('no page, docstring or example has a signal handler that a second signal would bypass', () => {
+  const shown = [...texts].filter(
+    ([path]) =>
+      pages.has(path) || /^(?:examples|deploy|packages\/client\/src|packages\/lockd\/src\/embed)\//.test(path),
+  );
+  const oneTimeHandler = /(?:process\.once\(|once\(process, )(?:['"]SIG|signal)/;
+  expect(shown.flatMap(([path, text]) => (oneTimeHandler.test(text) ? path : []))).toEqual([]);
 });

@@ -28,4 +28,4 @@ client.schedule(job, pattern, async (tick) => {
   print({ event: 'finished', night, token: tick.token });
 });
 
-process.once('SIGTERM', () => void client.close({ drain: '3s' }));
+process.on('SIGTERM', () => void client.close({ drain: '3s' }));

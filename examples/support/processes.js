@@ -43,7 +43,7 @@ export async function play(story, cleanUp) {
   let isInterrupted = false;
   const interruption = new Promise((_, reject) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
-      process.once(signal, () => {
+      process.on(signal, () => {
         isInterrupted = true;
         reject(new Error(`interrupted by ${signal}`));
       });

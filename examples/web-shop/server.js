@@ -59,8 +59,12 @@ async function shutDown() {
   process.exit(0);
 }
 
-// Docker and Kubernetes send SIGTERM, and PM2 sends SIGINT.
-for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => void shutDown());
+// Docker and Kubernetes send SIGTERM, and PM2 sends SIGINT. The listener stays, because a signal can come twice.
+let stopping;
+for (const signal of ['SIGTERM', 'SIGINT'])
+  process.on(signal, () => {
+    stopping ??= shutDown();
+  });
 
 // Report readiness once this instance has settled into the cluster, so that a deploy does not stop an old one too
 // early. `settled` rejects if a signal closes the client first.

@@ -141,6 +141,8 @@ async function deployDuringJob(cwd: string): Promise<number | string | null> {
   old.output = '';
   old.child.kill('SIGTERM');
   await until('the end of listening', async () => (await old.post('/')) === undefined, WAIT_MS);
+  // Launchers often repeat the signal.
+  old.child.kill('SIGTERM');
   order.response.end();
   expect(await ordered).toEqual({ token: expect.any(Number) });
   // Wait long enough for at least one tick to become due during the shutdown.

@@ -13,13 +13,15 @@ import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'vitest';
+import { expect, test } from 'vitest';
 import { root } from '../../scripts/lib/root.mjs';
 import { until as poll, reservePorts } from '../../tools/testkit/index.js';
 import { archives } from './archive.ts';
 
 const STEP_TIMEOUT_MS = 120_000;
 const BLOCK = /(?<prose>[^]*?)^```(?<language>\w+)\n(?<text>[^]*?)^```$/gm;
+/** The tutorial announces the warnings about a container, a missing cluster and Alice's lost lock. */
+const UNANNOUNCED_WARNING = /\[LOCKD_(?!NO_VOLUME|LOCAL_VOLUME|UNKNOWN_MOUNT|NO_QUORUM|NOT_READY|LOST).*/g;
 /** The placeholders in the tutorial's commands, whose values are in earlier output. */
 const PLACEHOLDERS = {
   FIRST_PID: () => /pid (\d+) is up/.exec(transcript())[1],
@@ -56,6 +58,7 @@ test('every step of the tutorial succeeds and prints what the page shows', async
       // On a busy machine, a short session could expire without Ctrl-Z.
       .replaceAll("sessionTtl: '5s'", "sessionTtl: '20s'");
     await follow(page);
+    expect(transcript().match(UNANNOUNCED_WARNING)).toBeNull();
   } finally {
     for (const { child, exit } of commands) if (exit === undefined) process.kill(-child.pid, 'SIGKILL');
     await until('the commands to stop', () => commands.every(({ exit }) => exit !== undefined));

@@ -212,7 +212,9 @@ async function shutDown(): Promise<void> {
   journal({ type: 'closed' });
   process.exit();
 }
-process.once('SIGTERM', () => void shutDown());
+process.on('SIGTERM', () => {
+  if (!stopping.signal.aborted) void shutDown();
+});
 
 function bytesAt(path: string): number {
   try {

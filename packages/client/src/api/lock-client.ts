@@ -115,7 +115,7 @@ export class LockClient implements AsyncDisposable {
     this.keyed = new KeyedLocks(core, names);
     Object.defineProperty(this, REDIS_PORT, { value: new RedisPort(core, names) });
     Object.defineProperty(this, MAY_MOVE, { value: () => core.mayMove });
-    // Programs may detach these two methods of an embedded client, as in `process.once('SIGTERM', locks.close)`.
+    // Programs may detach these two methods of an embedded client, as in `process.on('SIGTERM', locks.close)`.
     if (embed !== undefined) Object.assign(this, { schedule: this.schedule.bind(this), close: this.close.bind(this) });
   }
 
@@ -688,7 +688,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * process.once('SIGTERM', () => void client.close({ drain: '3s' }));
+   * process.on('SIGTERM', () => void client.close({ drain: '3s' }));
    * ```
    */
   close(options: CloseOptions | undefined): Promise<void>;

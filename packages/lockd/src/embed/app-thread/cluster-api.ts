@@ -68,12 +68,14 @@ export interface EmbeddedCluster {
    *
    * @example
    * ```ts
-   * process.once('SIGTERM', async () => {
+   * async function shutDown() {
    *   void locks.cluster.leave();
    *   await Promise.race([new Promise((done) => server.close(done)), sleep(4000)]);
    *   await locks.close({ drain: '3s', handover: '8s' });
    *   process.exit();
-   * });
+   * }
+   * let stopping: Promise<void> | undefined;
+   * process.on('SIGTERM', () => void (stopping ??= shutDown()));
    * ```
    */
   leave(options?: LeaveOptions): Promise<void>;
