@@ -50,6 +50,15 @@ test.each<Case>([
   expect(failed(...ran('a'), ...entries, ...ran('c'))).toEqual(isViolation ? ['no tick lost'] : []);
 });
 
+test.each<Case>([
+  ['does not run', false, [tick('finished', 'a')]],
+  ['runs', true, [tick('finished', 'a'), ...ran('b')]],
+  ['runs after a repeat of the earlier one', false, [...ran('a', 2), ...ran('b')]],
+])('the warning of a skipped tick that %s is false: %s', (_, isViolation, entries) => {
+  const warning = message('warning LOCKD_SCHEDULE_LONG_RUN', '"job" skips its tick b, because its run of a was');
+  expect(failed(outage, started('a'), warning, ...entries, closed)).toEqual(isViolation ? ['no false skip'] : []);
+});
+
 const reminder = (second: number) => ({ name: 'reminders', key: new Date(1000 * second).toISOString() });
 const remindersFrom = (first: number): Entry[] =>
   Array.from({ length: 8 }, (_, at) => reminder(first + 2 * at)).flatMap((id): Entry[] => [

@@ -170,9 +170,13 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
     name: 'false-warning',
     what: 'a short run is reported as too long',
     edits: [
-      { module: `${SCHEDULE}/recorder`, find: 'maxHoldMs === undefined && this.#nowMs >= next', replace: 'true' },
+      {
+        module: `${SCHEDULE}/recorder`,
+        find: 'unwatch();',
+        replace: 'unwatch(); this.#account.duringRun(this.situation, run, next);',
+      },
     ],
-    check: 'messages explained',
+    check: 'no false skip',
     ...IN_APPLICATIONS,
   },
   {

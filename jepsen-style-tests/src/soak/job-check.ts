@@ -6,11 +6,15 @@ import type { JobId, Stamped } from './journal.ts';
 const SETTLED_NS = 300e9;
 /** One idle probe can precede the schedule's request. The next one of the same process cannot. */
 const IDLE_PROBES = 2;
+/** Captures the schedule, the last skipped tick, and the tick whose run has displaced it. */
+const SKIP = /"(.+?)" skips its .*?(\S+), because its run of (\S+)/;
 
 interface Job extends JobId {
   atNs: number;
   isTick: boolean;
   isReported: boolean;
+  /** The tick whose run has displaced this one, according to a warning. */
+  displacedBy?: Job | undefined;
   readonly runs: Run[];
   /** The number of idle probes, by process. */
   readonly idle: Map<string, number>;
@@ -34,6 +38,7 @@ export class JobCheck {
   readonly ticks = { finished: 0, restarted: 0, failed: 0 };
   readonly #repeats = new Findings([]);
   readonly #losses = new Findings([]);
+  readonly #skips = new Findings([]);
   readonly #pauses = new Findings([]);
   /** Least recently named first. */
   readonly #jobs = new Map<string, Job>();
@@ -52,7 +57,10 @@ export class JobCheck {
     else if (entry.type === 'session-lost') this.#settle(by, () => true);
     else if (entry.type === 'message' && entry.kind === 'warning LOCKD_RESULT_UNRECORDED')
       this.#settle(by, ({ job }) => entry.text.includes(`"${job.name}" (${job.key})`));
-    else if (entry.type === 'paused') {
+    else if (entry.type === 'message' && entry.kind === 'warning LOCKD_SCHEDULE_LONG_RUN') {
+      const [, name = '', key = '', earlier] = SKIP.exec(entry.text) ?? [];
+      this.#jobOf({ name, key }, atNs).displacedBy = this.#jobs.get(`${name} ${earlier}`);
+    } else if (entry.type === 'paused') {
       this.#paused.set(entry.name, entry);
       if (entry.untilNs > atNs) this.#pauses.judged++;
     } else if (entry.type === 'enter') {
@@ -72,12 +80,12 @@ export class JobCheck {
     return [
       this.#repeats.verdict('no job repeated', 'ticks and once jobs'),
       this.#losses.verdict('no tick lost', 'ticks'),
+      this.#skips.verdict('no false skip', 'ticks'),
       this.#pauses.verdict('no tick in a pause', 'pauses'),
     ];
   }
 
-  #addToJob(entry: Extract<Stamped, JobId>): void {
-    const { name, key, by, atNs } = entry;
+  #jobOf({ name, key }: JobId, atNs: number): Job {
     const id = `${name} ${key}`;
     const job: Job = this.#jobs.get(id) ?? {
       name,
@@ -91,6 +99,12 @@ export class JobCheck {
     job.atNs = atNs;
     this.#jobs.delete(id);
     this.#jobs.set(id, job);
+    return job;
+  }
+
+  #addToJob(entry: Extract<Stamped, JobId>): void {
+    const { name, key, by, atNs } = entry;
+    const job = this.#jobOf(entry, atNs);
     const ownRun = job.runs.findLast((run) => run.by === by);
     if (entry.type === 'started') {
       const run = { job, by, token: entry.token };
@@ -134,7 +148,11 @@ export class JobCheck {
     }
   }
 
-  #judgeTick({ name, key, runs, isReported, idle }: Job): void {
+  #judgeTick({ name, key, runs, isReported, idle, displacedBy }: Job): void {
+    this.#skips.judged++;
+    // The tick may still run if the earlier run was interrupted.
+    if (runs.length > 0 && displacedBy?.runs.length === 1 && displacedBy.runs[0]?.proof !== undefined)
+      this.#skips.add(name, `${name} ${key} has run, although a warning has reported it as skipped`, []);
     const span = this.#spans.get(name);
     const isFinished = runs.some(({ finishedNs }) => finishedNs !== undefined);
     // A new schedule waits for its next tick, and the last tick may still be resumed.

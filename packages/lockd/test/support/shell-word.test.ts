@@ -27,7 +27,7 @@ const unit = fc.constantFrom(
 test.skipIf(!existsSync('/bin/bash')).each(['C', 'C.UTF-8'])('Bash reads each word back in the locale %s', (locale) => {
   const texts = fc.sample(fc.string({ unit }), 300);
   const words = texts.map(shellWord).join(' ');
-  const output = execFileSync('/bin/bash', ['-c', `printf '%s\\0' ${words}`], {
+  const output = execFileSync('/bin/bash', ['--norc', '-c', `printf '%s\\0' ${words}`], {
     env: { LC_ALL: locale },
     encoding: 'utf8',
   });
