@@ -168,6 +168,13 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
   },
   {
     name: 'false-warning',
+    what: 'every function is reported as expecting a callback',
+    edits: [{ module: 'client/dist/api/unawaited-work', find: 'body.length > 1 &&', replace: 'true ||' }],
+    check: 'messages explained',
+    ...IN_APPLICATIONS,
+  },
+  {
+    name: 'false-skip',
     what: 'a short run is reported as too long',
     edits: [
       {
