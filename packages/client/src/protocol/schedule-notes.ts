@@ -50,6 +50,8 @@ export interface PausedNote {
   readonly until: number;
   /** The time up to which ticks are skipped. The first instance that gets the lock after the pause sets it. */
   readonly ended?: number | undefined;
+  /** The start. 0.7 does not write it, and drops it when it rewrites the note. */
+  readonly since?: number | undefined;
 }
 
 export type ScheduleNote =
@@ -97,6 +99,7 @@ const FIELDS: Readonly<Record<ScheduleNote['type'], readonly Field[]>> = {
   paused: [
     ['until', 'time', 'required'],
     ['ended', 'time'],
+    ['since', 'time'],
   ],
   forgotten: [],
 };

@@ -32,7 +32,11 @@ const histories = fc.record({
   instanceCount: fc.integer({ min: 1, max: 3 }),
   runTimes: fc.array(fc.constantFrom(2, 20, 60, 60, 90, 110, 240), { minLength: 11, maxLength: 11 }),
   steps: fc.array(
-    fc.record({ after: fc.nat(130), fault: fc.constantFrom(...FAULTS), lasts: fc.integer({ min: 5, max: 330 }) }),
+    fc.record({
+      after: fc.oneof(fc.nat(5), fc.nat(130), fc.nat(130)),
+      fault: fc.constantFrom(...FAULTS),
+      lasts: fc.integer({ min: 5, max: 330 }),
+    }),
     { minLength: 9, maxLength: 9 },
   ),
 });
@@ -55,6 +59,7 @@ class World {
   #live: Instance[] = [];
   #runner: Instance | undefined;
   #runCount = 0;
+  #awaitsRunNow = false;
 
   constructor(open: OpenTestCluster, history: History) {
     this.#open = open;
@@ -106,7 +111,8 @@ class World {
       { ...options, onError: (_, { scheduledAt }) => see('onError', scheduledAt) },
       async ({ scheduledAt, signal }) => {
         this.#runner = instance;
-        see('started', scheduledAt);
+        // `runNow()` may make up a tick that was rightly reported.
+        if (!this.#awaitsRunNow) see('started', scheduledAt);
         const runMs = ((runTimes[this.#runCount++ % runTimes.length] ?? 0) * periodMs) / 100;
         await Promise.race([cluster.sleep(runMs), new Promise((end) => signal.addEventListener('abort', end))]);
         if (instance.isDead) await never();
@@ -192,7 +198,9 @@ class World {
         await this.#outage(lasts);
         break;
       case 'runNow':
+        this.#awaitsRunNow = true;
         await this.#await((this.#live[0] as Instance).job.runNow());
+        this.#awaitsRunNow = false;
     }
     await this.startMissing();
   }

@@ -98,6 +98,20 @@ test('a reservation that outlasts its note warns of the later ticks, and is no f
   expect(warnings()).toEqual([expect.stringMatching(/GAP .*02T03:00.* to .*04T03:00.*the end of its pause/)]);
 });
 
+test('a pause during a downtime does not hide the ticks that were lost before it', async () => {
+  const { cluster, a, operator, schedule, warnings, pause, jumpTo } = await open();
+  const job = schedule(a, MINUTELY);
+  await cluster.advance('3s');
+  await job.stop();
+  await jumpTo('01T03:05:10');
+  await pause(3600);
+  await jumpTo('01T03:10:10');
+  await cluster.advanceUntil(operator.resumeSchedule('job'));
+  schedule(a, MINUTELY);
+  await cluster.advance('1s');
+  expect(warnings()).toEqual([expect.stringMatching(/GAP .*T03:01:00.* to .*T03:04:00.*before its pause/)]);
+});
+
 test('the records of a schedule outlast its longest pause by a week', async () => {
   const { cluster, a, schedule, pause, notes } = await open();
   schedule(a, MINUTELY);

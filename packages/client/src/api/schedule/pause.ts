@@ -64,7 +64,7 @@ export async function pause(parts: ScheduleParts, name: string, options: PauseSc
     await renewRecords(parts, lock, records, keepMs);
     signal?.throwIfAborted();
     const until = Math.floor(core.timers.now().wallMs) + minHold;
-    const key = noteKey({ type: 'paused', until });
+    const key = noteKey({ type: 'paused', until, since: until - minHold });
     await write(parts, lock, key, keepMs);
     await retireNotes(parts, lock, records, key);
     await reserve(parts, lock, minHold);
@@ -178,7 +178,7 @@ async function shortenNote(parts: ScheduleParts, lock: HeldLock): Promise<void> 
   const info = await parts.inspect(lock.name);
   const { paused } = historyOf(info);
   if (paused?.ended !== undefined) return;
-  const key = noteKey({ type: 'paused', until });
+  const key = noteKey({ type: 'paused', until, since: paused?.since });
   if (paused !== undefined) await write(parts, lock, key, paused.restMs);
   await retireNotes(parts, lock, info, key);
 }

@@ -98,7 +98,7 @@ export class Recorder {
     if (key !== paused.key) this.#replace([paused.key], key, paused.restMs);
     const tick = pausedTickOf(this.situation, ended);
     if (tick === undefined) return false;
-    this.#account.afterPause(this.situation, paused.until, tick);
+    this.#account.afterPause(this.situation, paused, tick);
     const next = times.next(tick);
     this.#noteExists({ next: Math.max(next, ownNote(this.situation)?.next ?? 0) });
     // The record of a later tick would hide an unfinished one, so it is left to the hold after that run. Waiting for

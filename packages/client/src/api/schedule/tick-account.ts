@@ -1,5 +1,6 @@
 import { LockdError, type LockLost, ofLock } from '../../errors/errors.ts';
 import { unfinishedTick } from '../../protocol/index.ts';
+import type { PausedNote } from '../../protocol/schedule-notes.ts';
 import {
   type Decision,
   firstOpenTick,
@@ -83,13 +84,24 @@ export class TickAccount {
     );
   }
 
-  /** Reports the ticks up to `last` that a pause has skipped after its planned end. */
-  afterPause(situation: Situation, until: number, last: number): void {
+  /** The record of a pause passes over all open ticks up to `last`. Reports those that were lost before or after it. */
+  afterPause(situation: Situation, { since, until }: PausedNote, last: number): void {
     const { times } = this.#schedule;
-    const first = Math.max(times.next(until), firstOpenTick(situation));
-    if (times.next(last) - first < MINUTE_MS) return;
-    const cause = `its lock was still unavailable after the end of its pause, as after an outage: ${CHECK_WORK}`;
-    this.#report('LOCKD_SCHEDULE_GAP', { first, last }, cause);
+    const report = (range: TickRange, cause: string): void => {
+      if (times.next(range.last) - range.first >= MINUTE_MS)
+        this.#report('LOCKD_SCHEDULE_GAP', range, `${cause}: ${CHECK_WORK}`);
+    };
+    const first = firstOpenTick(situation);
+    // The latest tick at the start of the pause could still have run, so it belongs to the pause.
+    if (since !== undefined)
+      report(
+        { first, last: Math.min(last, times.latest(times.latest(since) - 1)) },
+        'no instance was running or could get its lock before its pause began',
+      );
+    report(
+      { first: Math.max(first, times.next(until)), last },
+      'its lock was still unavailable after the end of its pause, as after an outage',
+    );
   }
 
   lostLock(tick: number, loss: LockLost | undefined): void {
