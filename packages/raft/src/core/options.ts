@@ -29,6 +29,11 @@ export interface RaftOptions {
    */
   readonly maxUncommittedBytes: number;
   /**
+   * Whether learners get their entries in batches, with the heartbeats. No commit waits for a learner, so that only
+   * saves the leader messages. It applies beside three or more voters. Default false.
+   */
+  readonly batchesForLearners?: boolean | undefined;
+  /**
    * Returns the payload of the entry that a new leader appends at the start of its term (Raft's no-op entry), without
    * the kind byte. Called once for each term that the node wins.
    */

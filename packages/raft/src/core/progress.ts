@@ -33,6 +33,12 @@ export class Progress {
    * committed.
    */
   awaitedIndex: LogIndex = 0 as LogIndex;
+  /** When a client of this member last proposed an entry. */
+  lastProposedMs: number = Number.NEGATIVE_INFINITY;
+  /** Whether `batchesForLearners` applies to this member. */
+  takesBatches = false;
+  /** The end of the log at the last heartbeat. Entries up to here no longer wait for a batch. */
+  batchEnd: LogIndex = 0 as LogIndex;
   /** In state `snapshot`: index of the snapshot. Afterwards the member needs only the entries that follow it. */
   pendingSnapshot: LogIndex = 0 as LogIndex;
   /** The newest ReadIndex round that this member has confirmed with a heartbeat response. */

@@ -18,6 +18,10 @@ const STALL_TIMEOUTS = 10;
  * Meanwhile it confirms reads, which need no write.
  */
 export const COMMON_STALL_TIMEOUTS = 240;
+/** A batch of this size does not wait for the heartbeat, so that a learner stays close enough to be promoted. */
+const MAX_BATCH_ENTRIES = 512;
+/** A learner gets every entry at once for this long after one of its clients has proposed one. */
+const SERVES_CLIENTS_MS = 2000;
 
 /** Replicates the leader's log to the other members, and tracks a `Progress` for each. */
 export class Replication {
@@ -50,6 +54,9 @@ export class Replication {
           new Progress((log.lastIndex + 1) as LogIndex, nowMs, options.maxInflightMessages, options.maxInflightBytes),
       );
     }
+    // Beside a single voter, the learners have the only other copies of an entry.
+    const mayBatch = options.batchesForLearners === true && configuration.voters.length >= 3;
+    for (const [member, progress] of peers) progress.takesBatches = mayBatch && configuration.learners.includes(member);
     this.#peers = peers;
   }
 
@@ -187,10 +194,11 @@ export class Replication {
   }
 
   /** Schedules an append for each replicating member that has not been sent the current commit index. */
-  sendCommit(): void {
+  sendCommit(to: 'all' | 'unbatched' = 'all'): void {
     const { commitIndex } = this.#state;
     for (const progress of this.#peers.values()) {
       if (progress.state !== 'replicate' || progress.sentCommit >= commitIndex) continue;
+      if (to === 'unbatched' && this.#isBatched(progress)) continue;
       progress.wantsEmptyAppend = true;
       // Record the commit index as sent before the append goes out. Otherwise an append that cannot be sent, because
       // the log was compacted, would be retried endlessly.
@@ -211,10 +219,11 @@ export class Replication {
     }
   }
 
-  /** Whether a replicating member has not been sent the current commit index. */
+  /** Whether a replicating member has not been sent the current commit index, and does not wait for a batch. */
   get hasUnsentCommit(): boolean {
     for (const progress of this.#peers.values()) {
-      if (progress.state === 'replicate' && progress.sentCommit < this.#state.commitIndex) return true;
+      if (progress.state === 'replicate' && progress.sentCommit < this.#state.commitIndex && !this.#isBatched(progress))
+        return true;
     }
     return false;
   }
@@ -225,7 +234,22 @@ export class Replication {
       // Send no commit index beyond `match`: later entries of this member may differ (known bug 18).
       const known = progress.match < commitIndex ? progress.match : commitIndex;
       this.#state.send({ type: 'heartbeat', from: id, to, term, commitIndex: known, round: reads.newest });
+      if (this.#isBatched(progress)) this.#endBatch(progress);
     }
+  }
+
+  /** Whether the member's entries and commit index wait for the next heartbeat. */
+  #isBatched({ takesBatches, state, lastProposedMs }: Progress): boolean {
+    return takesBatches && state === 'replicate' && this.#state.nowMs - lastProposedMs >= SERVES_CLIENTS_MS;
+  }
+
+  #endBatch(progress: Progress): void {
+    const { log, commitIndex, nowMs } = this.#state;
+    progress.batchEnd = log.lastIndex;
+    // With nothing in flight, the lack of acknowledgements does not indicate a loss.
+    if (progress.match === progress.next - 1) progress.lastAskedMs = nowMs;
+    // The heartbeat commits only up to `match`, and a read at the learner may need more.
+    else if (progress.sentCommit < commitIndex) progress.wantsEmptyAppend = true;
   }
 
   /** Whether `send` would send anything. */
@@ -276,7 +300,10 @@ export class Replication {
 
   #isDue(progress: Progress): boolean {
     if (progress.state === 'snapshot' || (progress.state === 'probe' && progress.isPaused)) return false;
-    return progress.wantsEmptyAppend || this.#hasEntriesFor(progress);
+    if (progress.wantsEmptyAppend) return true;
+    if (!this.#hasEntriesFor(progress)) return false;
+    if (!this.#isBatched(progress) || progress.next <= progress.batchEnd) return true;
+    return this.#state.log.lastIndex - progress.next >= MAX_BATCH_ENTRIES;
   }
 
   #hasEntriesFor(progress: Progress): boolean {

@@ -96,7 +96,10 @@ export class Leader implements RoleBehaviour {
     this.#formingCount += run.count;
     this.#uncommittedBytes += size;
     const member = awaitedBy === undefined ? undefined : this.#replication.get(awaitedBy);
-    if (member !== undefined) member.awaitedIndex = run.lastIndex;
+    if (member !== undefined) {
+      member.awaitedIndex = run.lastIndex;
+      member.lastProposedMs = this.#state.nowMs;
+    }
     return { type: 'accepted', firstIndex, term: this.#state.term };
   }
 
@@ -130,7 +133,7 @@ export class Leader implements RoleBehaviour {
   tick(): void {
     const { nowMs, options } = this.#state;
     this.#transfer.tick();
-    if (nowMs >= this.#commitNoticeDueMs) this.#replication.sendCommit();
+    if (nowMs >= this.#commitNoticeDueMs) this.#replication.sendCommit('unbatched');
     if (nowMs < this.#heartbeatDueMs) return;
     // CheckQuorum (thesis §6.2): a leader without a quorum must step down. Otherwise its clients would wait for it, and
     // followers that still receive its heartbeats would elect no other leader (known bugs 9, 11). Members that answer

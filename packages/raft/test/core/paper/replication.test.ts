@@ -654,3 +654,43 @@ describe('thesis §6.4 ReadIndex', () => {
     expect(subject.member.reads).toEqual([{ round: 1, index: 1 }]);
   });
 });
+
+describe('batchesForLearners', () => {
+  function withLearner(batchesForLearners: boolean): Subject {
+    const subject = leader(undefined, undefined, undefined, { batchesForLearners });
+    subject.member.node.proposeConfiguration([{ type: 'add-learner', node: nodeId('d') }], 0);
+    subject.settle();
+    for (const peer of 'bcdbcd') subject.receive(accepted(peer, 1, subject.status.lastIndex));
+    return subject;
+  }
+  const sizes = (messages: Message[], to: string): number[] =>
+    appends(messages, to).map(({ runs }) => runs.reduce((sum, run) => sum + run.count, 0));
+  function propose(subject: Subject, count: number): Message[] {
+    subject.member.propose(
+      Array.from({ length: count }, () => 'x'),
+      subject.nowMs,
+    );
+    return subject.settle();
+  }
+
+  test.each([
+    [true, [3]],
+    [false, [1, 2]],
+  ])('if it is %s, a learner has got appends of %j entries by the next heartbeat', (isSet, expected) => {
+    const subject = withLearner(isSet);
+    const sent = [...propose(subject, 1), ...propose(subject, 2)];
+    expect(sizes(sent, 'b')).toEqual([1, 2]);
+    while (!sent.some(({ type }) => type === 'heartbeat')) sent.push(...subject.timeOut());
+    expect(sizes(sent, 'd')).toEqual(expected);
+  });
+
+  test('a large batch does not wait', () => {
+    expect(sizes(propose(withLearner(true), 600), 'd')).toEqual([600]);
+  });
+
+  test('a learner that proposes for a client gets the entry at once', () => {
+    const subject = withLearner(true);
+    subject.member.node.propose(Uint8Array.of(ENTRY_KIND.command), 0, Uint32Array.of(1), 0, nodeId('d'));
+    expect(sizes(subject.settle(), 'd')).toEqual([1]);
+  });
+});

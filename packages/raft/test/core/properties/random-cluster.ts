@@ -80,6 +80,7 @@ export class RandomCluster {
         id: nodeId(name),
         random: seededRandom(this.#random(1 << 30)),
         trace,
+        batchesForLearners: !small,
         maxInflightMessages: small ? 2 : 8,
         maxAppendBytes: small ? 16 : 1_000,
       };
