@@ -12,6 +12,7 @@ import { type CostOptions, runCost } from './scenarios/cost.ts';
 import { type CountsOptions, runCounts } from './scenarios/counts.ts';
 import { type CrashOptions, runCrash } from './scenarios/crash.ts';
 import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
+import { type FleetOptions, type LearnersOptions, runFleet, runLearners } from './scenarios/fleet.ts';
 import { DIMENSIONS, type Dimension, runGrowth } from './scenarios/growth.ts';
 import { runHeldLocks } from './scenarios/held-locks.ts';
 import { runHttp } from './scenarios/http.ts';
@@ -25,6 +26,7 @@ import { runStability, type StabilityOptions } from './scenarios/stability.ts';
 import { runWithLock } from './scenarios/with-lock.ts';
 import { distantLockdSystem } from './systems/distant-lockd.ts';
 import { etcdSystem } from './systems/etcd-system.ts';
+import { instancesSystem } from './systems/instances-system.ts';
 import { lockdSystem } from './systems/lockd-system.ts';
 import { memorySystem } from './systems/memory-system.ts';
 import { pipelineSystem } from './systems/pipeline-system.ts';
@@ -116,7 +118,7 @@ function withLoad(command: Command, workers: string): Command {
     )
     .option(
       '--systems <list>',
-      'which systems: lockd, etcd, zookeeper, redlock, redis, pipeline (what this machine allows), memory (the load generator alone)',
+      'which systems: lockd, embedded, etcd, zookeeper, redlock, redis, pipeline (what this machine allows), memory (the load generator alone)',
       names,
     )
     .option('--node-options <flags>', 'flags for the nodes’ node, such as "--cpu-prof --cpu-prof-dir=/tmp/prof"')
@@ -129,7 +131,7 @@ function chooseSystems(options: LoadOptions, withRestart: boolean): readonly Loc
     restart: withRestart,
     ...(options.nodeOptions === undefined ? {} : { nodeOptions: options.nodeOptions }),
   });
-  const all = [lockd, ...PEERS, memorySystem];
+  const all = [lockd, instancesSystem, ...PEERS, memorySystem];
   if (options.systems !== undefined) {
     return options.systems.map((name) => {
       const system = all.find((candidate) => candidate.name.toLowerCase() === name);
@@ -162,7 +164,9 @@ async function runWorkloads(
         }
       : {}),
     ...(workloads.includes('w2') ? { w2: { ...timing, waiters: options.waiters } } : {}),
-    ...(workloads.includes('w3') ? { w3: { kills: options.kills, workers: 16 } } : {}),
+    ...(workloads.includes('w3')
+      ? { w3: { kills: options.kills, workers: 16, warmUpMs: Math.max(1000, timing.warmUpMs) } }
+      : {}),
   };
   await runReport(options, (context) => compare(context, chooseSystems(options, workloads.includes('w3')), chosen));
 }
@@ -352,6 +356,25 @@ withCommon(program.command('embedded-gaps'))
   .option('--only <list>', 'rows whose name contains one of these texts, or idle', (text: string) => text.split(','))
   .action(async (options: CommonOptions & EmbeddedGapsOptions) => {
     await runReport(options, (context) => runEmbeddedGaps(context, options));
+  });
+
+withCommon(program.command('fleet'))
+  .description('many embedded instances through blue-green deploys and a scale-in, and the cost of a tick')
+  .option('--instances <n>', 'size of the fleet, at least 3. A deploy runs twice as many processes', wholeNumber, 30)
+  .option('--records <n>', 'once records that must survive', count, 100_000)
+  .option('--deploys <n>', 'blue-green deploys', count, 1)
+  .option('--min-voters <n>', 'the option minVoters: 1 or 3', wholeNumber, 1)
+  .action(async (options: CommonOptions & FleetOptions) => {
+    if (options.instances < 3) program.error('--instances is at least 3');
+    if (![1, 3].includes(options.minVoters)) program.error('--min-voters is 1 or 3');
+    await runReport(options, (context) => runFleet(context, options));
+  });
+
+withCommon(program.command('learners'))
+  .description("an embedded leader's CPU time for a call, with six and nine followers, beside lockd 0.7.0")
+  .option('--repeats <n>', 'rounds; the median is shown', wholeNumber, 3)
+  .action(async (options: CommonOptions & LearnersOptions) => {
+    await runReport(options, (context) => runLearners(context, options));
   });
 
 withCommon(program.command('cost'))

@@ -34,7 +34,7 @@ export interface DriverSpec {
   readonly library?: string;
   /** The retry options of `redlock` or `proper-lockfile`, as that package takes them. */
   readonly retry?: Readonly<Record<string, number | boolean>>;
-  readonly clientOptions?: Pick<ClientOptions, 'awaitRelease' | 'credentials'>;
+  readonly clientOptions?: Pick<ClientOptions, 'awaitRelease' | 'credentials' | 'secret'>;
   readonly embedOptions?: Pick<EmbedOptions, 'port' | 'secret' | 'dataDir' | 'onCrash'>;
 }
 

@@ -1,7 +1,8 @@
 /**
- * Entry point of an application process in the `embedded-gaps` benchmark. On SIGINT, the process closes its client and
+ * Entry point of an application process in the benchmarks of `embed()`. On SIGINT, the process closes its client and
  * exits. If it holds a lock for the whole run (`isWitness`), it first verifies that lock. On SIGUSR2, it stops using
- * the lock that all processes share, so that it can be killed without blocking the others.
+ * the lock that all processes share, so that it can be killed without blocking the others. On SIGHUP, it starts a
+ * schedule.
  */
 import { readFileSync } from 'node:fs';
 import type * as sdk from '@lockd/client';
@@ -80,6 +81,10 @@ async function main(): Promise<void> {
   process.on('SIGINT', () => void stop().catch(fail));
   process.on('SIGUSR2', () => {
     isWithdrawn = true;
+  });
+  process.on('SIGHUP', () => locks.schedule('tick', '* * * * * *', () => record({ type: 'tick' })));
+  process.on('warning', ({ code, message }: NodeJS.ErrnoException) => {
+    if (code === 'LOCKD_HANDOVER_FAILED') record({ type: 'error', message });
   });
   // This timer keeps the process alive, which an idle `embed()` client does not do.
   setInterval(() => {}, 3_600_000);

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type Child, pause, startChild, tailOf, waitUntil } from '../processes/children.ts';
+import type { Scratch } from '../processes/scratch.ts';
 import { createHistory, longestGapMs, readHistory, sharedNowMs, violationsIn } from './history.ts';
 
 export const APPLICATION_PROGRAM: string = join(import.meta.dirname, '../../dist/embedded/application-process.js');
@@ -107,5 +108,19 @@ export class Application {
   async killAll(): Promise<void> {
     for (const child of this.#children) child.child.kill('SIGKILL');
     await Promise.all(this.#children.map(({ exited }) => exited));
+  }
+}
+
+/** Calls `use` with a new application, and then kills its processes. */
+export async function withApplication<Result>(
+  scratch: Scratch,
+  library: string,
+  use: (application: Application) => Promise<Result>,
+): Promise<Result> {
+  const application = new Application(scratch.make('embedded'), library);
+  try {
+    return await use(application);
+  } finally {
+    await application.killAll();
   }
 }

@@ -38,6 +38,15 @@ export class Fleet {
     };
   }
 
+  /** A client in this process. It exists after `create`. */
+  get client(): LockClient {
+    return this.#operator as LockClient;
+  }
+
+  get secret(): string {
+    return this.#shared.secret;
+  }
+
   /** Starts the first instances, runs `lockd init`, and waits for three voters. */
   async create(count: number): Promise<void> {
     const { secret } = this.#shared;
@@ -83,7 +92,7 @@ export class Fleet {
 
   /** Returns the instances that have one of these roles. */
   async withRole(...roles: readonly Role[]): Promise<Instance[]> {
-    const { leader, members } = await (this.#operator as LockClient).status({ timeout: DEADLINE_MS });
+    const { leader, members } = await this.client.status({ timeout: DEADLINE_MS });
     return this.instances.filter(({ address }) => {
       const member = members.find(({ client }) => client === `wss://${address}`);
       if (member?.role !== 'voter') return roles.includes(member?.role ?? 'no node');

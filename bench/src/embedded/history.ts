@@ -12,6 +12,7 @@ type Event =
   | { readonly type: 'withdrawn' }
   /** The process that holds a lock for the whole run has confirmed with the cluster that it is still the holder. */
   | { readonly type: 'verified' }
+  | { readonly type: 'tick' }
   | { readonly type: 'error'; readonly message: string };
 
 export type HistoryEvent = Event & { readonly pid: number; readonly atMs: number };

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { reservePorts, runCli, until } from '@lockd/testkit';
-import { Application, bundleLibrary, DEADLINE_MS, type Gap } from '../embedded/application.ts';
+import { type Application, bundleLibrary, DEADLINE_MS, type Gap, withApplication } from '../embedded/application.ts';
 import { Fleet, type Instance, type Role } from '../embedded/fleet.ts';
 import { hasPm2, Pm2 } from '../embedded/pm2.ts';
 import { readProcessUsage } from '../measure/process-cpu.ts';
@@ -55,12 +55,12 @@ export async function runEmbeddedGaps(context: Context, { short, only }: Embedde
   const library = await bundleLibrary();
   const rows: Row[] = [];
   for (const { name, targetMs, run } of events) {
-    const measured = await withApplication(context, library, run);
+    const measured = await withApplication(context.scratch, library, run);
     context.log(`${name}: ${formatCount(measured.longestMs)} ms without a grant`);
     rows.push({ name, targetMs, ...measured });
   }
   const idle = isChosen(IDLE)
-    ? await withApplication(context, library, (application) => idleCosts(application, size))
+    ? await withApplication(context.scratch, library, (application) => idleCosts(application, size))
     : [];
   const tables = [gapTable(rows), idleTable(idle, size)].filter((table) => table.rows.length > 0);
   return { title: 'Embedded instances', systems: [], tables, charts: [], notes, data: { gaps: rows, idle } };
@@ -137,19 +137,6 @@ function eventsOf(deploys: number): readonly Event[] {
   ];
 }
 
-async function withApplication<Result>(
-  { scratch }: Context,
-  library: string,
-  use: (application: Application) => Promise<Result>,
-): Promise<Result> {
-  const application = new Application(scratch.make('embedded'), library);
-  try {
-    return await use(application);
-  } finally {
-    await application.killAll();
-  }
-}
-
 function onFleet(instances: number, event: (fleet: Fleet) => Promise<void>, minVoters?: number): Event['run'] {
   return async (application) => {
     const fleet = new Fleet(application, true, minVoters);
@@ -203,12 +190,12 @@ async function hostOf(port: number, dataDir: string): Promise<number> {
 }
 
 /**
- * Measures the idle memory use of eight embedded instances (seven are cluster members) and one plain client.
+ * Measures the idle memory use of eleven embedded instances (ten are cluster members) and one plain client.
  */
 async function idleCosts(application: Application, { restMs }: typeof FULL): Promise<IdleCost[]> {
   const fleet = new Fleet(application, false);
   try {
-    await fleet.create(7);
+    await fleet.create(10);
     await fleet.add(1);
     const sdk = fleet.startClient(false);
     await application.ready(sdk);
@@ -219,7 +206,7 @@ async function idleCosts(application: Application, { restMs }: typeof FULL): Pro
       'an instance without a node': await pidsOf('no node'),
       'a learner': await pidsOf('learner'),
       'a follower': await pidsOf('follower'),
-      'the leader of seven': await pidsOf('leader'),
+      'the leader of ten': await pidsOf('leader'),
     });
     return groups.map(([name, pids]) => ({
       name,

@@ -11,6 +11,8 @@ import { errorText } from './w1-uncontended.ts';
 export interface W3Options {
   readonly kills: number;
   readonly workers: number;
+  /** For how long all servers run under load before each kill. */
+  readonly warmUpMs: number;
 }
 
 export interface W3Cell {
@@ -48,7 +50,7 @@ export async function runW3(
       });
       for (let kill = 1; kill <= options.kills; kill++) {
         const leader = await findLeader(system);
-        await pause(1000);
+        await pause(options.warmUpMs);
         const gap = await gapOf(load, () => void process.kill(leader.pid, 'SIGKILL'));
         gapsMs.push(gap.longestGapMs);
         context.log(
@@ -118,7 +120,7 @@ export function w3Table(cells: readonly W3Cell[], options: W3Options): Table {
       formatCount(Math.max(...cell.gapsMs)),
     ]),
     notes: [
-      `${options.workers} workers in a closed loop, each turning to another name after ${REQUEST_TIMEOUT_MS} ms without an answer. Redis and Redlock have no leader: a single server does not survive the kill, and with three the other two continue.`,
+      `${options.workers} workers in a closed loop, each turning to another name after ${REQUEST_TIMEOUT_MS} ms without an answer. All servers run under that load for ${options.warmUpMs / 1000} s before each kill. Redis and Redlock have no leader: a single server does not survive the kill, and with three the other two continue.`,
     ],
   };
 }
