@@ -22,6 +22,7 @@ describe('CLI flags in the manual', () => {
     '--from-literal',
     '--help',
     '--hostname',
+    '--fault',
     '--ignore-missing',
     '--import',
     '--json',
@@ -37,6 +38,7 @@ describe('CLI flags in the manual', () => {
     '--signal',
     '--user',
     '--watch',
+    '--world',
   ];
   const flagsOn = (page: string): string[] =>
     found(textOf(page), /(?<![\w-])--[a-z][a-z-]+/g).filter((flag) => !flagsOfOthers.includes(flag));

@@ -25,6 +25,7 @@ const PROGRAMS = new Set([
   'docker',
   'export',
   'kill',
+  'fly',
   'kubectl',
   'mkdir',
   'mv',

@@ -58,6 +58,35 @@ jobs:
           path: simulation.log
           overwrite: true
 
+  fleet:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
+          package-manager-cache: false
+      - timeout-minutes: 110
+        run: |
+          logged() {
+            echo "${*@Q}" | tee --append "$GITHUB_STEP_SUMMARY" fleet.log
+            "$@" 2>&1 | tee --append fleet.log
+          }
+          first=$((GITHUB_RUN_ID % 1000000 * 1000 + 1))
+          for scenario in 'blue-green 30' 'scale 30 to 3' 'crash loop among 30' 'failover among 30'; do
+            logged npm run sim -- --world embedded --seeds "$first..$((first + 19))" --fault "$scenario"
+          done
+          logged npm run bench -- fleet --instances 30
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: fleet
+          path: fleet.log
+          overwrite: true
+
   soak:
     strategy:
       fail-fast: false

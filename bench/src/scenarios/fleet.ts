@@ -55,7 +55,7 @@ export async function runFleet(context: Context, options: FleetOptions): Promise
     const work = async (): Promise<void> => {
       while (isDeploying) await client.withLock('work', { wait: DEADLINE_MS }, () => pause(5));
     };
-    const failure = work().catch(String);
+    const failure = work().then(() => undefined, String);
     for (let deploy = 1; deploy <= deploys; deploy++) {
       const blue = fleet.instances;
       await time(`blue-green deploy ${deploy}: until the new instances are ready`, () => fleet.add(instances));

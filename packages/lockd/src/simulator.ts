@@ -3,6 +3,7 @@
  * change.
  */
 
+export type * as MembershipPolicy from './cluster/autopilot-policy.ts';
 export { Clustered } from './embed/app-thread/several-machines/clustered.ts';
 export type { Election, HostedInstance, Machine } from './embed/app-thread/several-machines/machine.ts';
 export { LocalProcesses } from './embed/discovery/local-processes.ts';

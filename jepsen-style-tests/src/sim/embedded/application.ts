@@ -6,7 +6,6 @@ import { connectSimulated } from '../service/connect-simulated.ts';
 import { workloadTime } from '../service/workload-time.ts';
 import { dialerOf, POD_TTL_MS, PORT, type PodSetup, type Surroundings } from './context.ts';
 
-const HANDOVER_MS = 10_000;
 /** How long the completion of a `once` job is remembered. This is longer than any simulated run. */
 const KEEP_MS = 3_600_000;
 
@@ -23,6 +22,7 @@ export class Application {
   readonly process: SimulatedProcess;
   grants = 0;
   isClosing = false;
+  handoverMs = 10_000;
   /** The message of the last error of the SDK. */
   lastError = '';
   readonly #setup: PodSetup;
@@ -52,7 +52,7 @@ export class Application {
 
   /** Calls `cluster.leave()`, and continues using locks. */
   leave(): void {
-    this.#inMs(0, async () => this.#instance?.requestLeave(HANDOVER_MS, () => true));
+    this.#inMs(0, async () => this.#instance?.requestLeave(this.handoverMs, () => true));
   }
 
   /** Calls `close()`, and exits. */
@@ -61,7 +61,7 @@ export class Application {
     this.isClosing = true;
     this.#inMs(0, async () => {
       const instance = this.#instance;
-      instance?.leave(HANDOVER_MS);
+      instance?.leave(this.handoverMs);
       await this.#client?.close();
       await instance?.stop();
       this.#host.exit('exits');
@@ -137,6 +137,10 @@ export class Application {
       election: (start) => this.#election(start),
       keptAlive: (work) => work,
       warnAtExit: () => () => {},
+      warn: (code, message) => {
+        this.#context.counters.add(code);
+        this.#context.trace.event(this.#context.world.nowUs, host, 'warns', () => message);
+      },
     };
   }
 

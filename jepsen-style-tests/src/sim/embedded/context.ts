@@ -22,6 +22,8 @@ export interface Surroundings extends RunParts {
   readonly dns: Dns;
   readonly judge: Judge;
   readonly history: History;
+  /** The size of the lock table, as the time that a leader needs to copy it to one member. */
+  readonly table: { copyMs: number };
 }
 
 export type ControllerEnvironment = Parameters<typeof Controller.open>[0];
@@ -32,6 +34,8 @@ export interface PodSetup {
   /** The `failureDomain` option of `embed()`. */
   readonly domain?: string | undefined;
   readonly minVoters?: 3 | undefined;
+  /** The error of the node's wall clock. Default: 0. */
+  readonly wallOffsetMs?: number | undefined;
   /**
    * If false, the instance is an older release of the application that does not embed lockd, and listens on no port.
    */

@@ -51,6 +51,7 @@ export interface Scenario<Subject extends Fleet = Fleet> {
 
 /** The simulated instances of an application that embeds lockd. Scenarios use it to start, stop and wait for them. */
 export class Fleet {
+  readonly seed: number;
   readonly world: World;
   readonly chance: Chance;
   readonly context: PodContext;
@@ -76,6 +77,7 @@ export class Fleet {
     const shape = { minDelayUs: 50, maxDelayUs: chance.pick([300, 3000]), retransmitPerMille: 0, extraDelayUs: 0 };
     const internet = new Network(world, chance.split('internet'), shape, counters);
     const judge = new Judge(parts);
+    this.seed = seed;
     this.world = world;
     this.chance = chance;
     this.domains = chance.pick([[], ...Object.values(TOPOLOGIES)]);
@@ -85,6 +87,7 @@ export class Fleet {
       dns: new Dns(world, chance.split('dns'), counters),
       judge,
       history: new History(judge, counters),
+      table: { copyMs: 0 },
       onFirstAnswer: (pod) => splits.onFirstAnswer(pod),
       onExit: (pod) => {
         this.#freeHosts.push(pod.host);

@@ -11,6 +11,7 @@ import {
   type Surroundings,
 } from './context.ts';
 import { QUICK_CHECK_MS } from './judge.ts';
+import { withSlowCopies } from './slow-copies.ts';
 
 export type InstanceConfiguration = Parameters<Machine['startInstance']>[0];
 
@@ -26,7 +27,7 @@ export interface InstanceThread {
 export async function startServer(
   { process, directoryId }: InstanceThread,
   { address, fixedPeers, node }: InstanceConfiguration,
-  { host, volume, domain, open = (environment) => Controller.open(environment) }: PodSetup,
+  { host, volume, domain, wallOffsetMs = 0, open = (environment) => Controller.open(environment) }: PodSetup,
   parts: {
     readonly context: Surroundings;
     readonly chance: Chance;
@@ -39,10 +40,12 @@ export async function startServer(
   const party = { host, process, usesPromises: true };
   const peerParty = { ...party, usesPromises: false };
   const { clock, dial } = dialerOf(context, party);
+  const store = volume.mount(process);
+  const copyMs = (): number => (controller.service?.isServing === true ? context.table.copyMs : 0);
   let answers = 0;
   const environment: ControllerEnvironment = {
     client: clientUrlAt(address.host),
-    store: volume.mount(process),
+    store: { ...store, openLog: () => withSlowCopies(store.openLog(), clock, copyMs) },
     dial,
     discover: async () => {
       await new Promise<void>((resolve) => clock.after(chance.between(1, 20), resolve));
@@ -65,7 +68,7 @@ export async function startServer(
     initCommand: 'lockd init',
     node: {
       log: { debug: () => {}, info: log, warn: log, error: log },
-      clock,
+      clock: { ...clock, wallMs: () => clock.wallMs() + wallOffsetMs },
       random: chance.below,
       dialPeer: (peer) => internet.dial(peerParty, '', peer),
       newClusterId: () => `cluster-${chance.below(1_000_000_000)}`,

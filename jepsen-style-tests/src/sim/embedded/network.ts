@@ -22,6 +22,8 @@ export class Network extends Internet {
   readonly debian: Set<string> = new Set();
   /** Machines that cannot resolve names yet. */
   readonly withoutDns: Set<string> = new Set();
+  /** The number of connections that were accepted from other machines. */
+  connections = 0;
   readonly #withoutInterface = new Set<string>();
   readonly #cuts = new Set<string>();
   /** Groups of hosts that are partitioned from all other hosts, including hosts that start later. */
@@ -83,7 +85,13 @@ export class Network extends Internet {
 
   /** `address` is `HOST:PORT`, where the host is one of the addresses of the listener's machine. */
   override listen(address: string, listening: Parameters<Internet['listen']>[1]): void {
-    super.listen(`${listening.host} ${address}`, listening);
+    super.listen(`${listening.host} ${address}`, {
+      ...listening,
+      onSocket: (socket) => {
+        if (socket.remoteHost !== listening.host) this.connections += 1;
+        listening.onSocket(socket);
+      },
+    });
   }
 
   /** Resolves and routes `address`, a URL or `HOST:PORT`, as the caller's machine does. */

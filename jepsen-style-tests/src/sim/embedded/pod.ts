@@ -25,6 +25,9 @@ export class Pod {
   controller: Controller | undefined;
   isStopping = false;
   grants = 0;
+  /** When the instance last started. */
+  hostedUs = 0;
+  exitedUs: number | undefined;
   /** The client URLs that the instance's last peer discovery returned. */
   discovered: readonly string[] = [];
   readonly #setup: PodSetup;
@@ -81,7 +84,9 @@ export class Pod {
       startInstance: (configuration) => this.#startThread(application, configuration),
       onGrant: () => {
         this.grants += 1;
-        if (this.#chance.oneIn(10)) this.thread?.process.arrive(() => this.controller?.service?.driver.makeSnapshot());
+        // A large table has rare snapshots. No copy could finish if the log were compacted every few seconds.
+        if (this.#context.table.copyMs === 0 && this.#chance.oneIn(10))
+          this.thread?.process.arrive(() => this.controller?.service?.driver.makeSnapshot());
       },
       exit: (how) => this.endProcess(application, how),
     });
@@ -132,6 +137,7 @@ export class Pod {
     if (this.isAlive) return;
     // Connections to the address of a deleted pod often time out instead of being refused.
     if (isDark || this.#chance.oneIn(2)) internet.wentDark(this.host);
+    this.exitedUs = this.#context.world.nowUs;
     onExit(this);
   }
 
@@ -162,6 +168,7 @@ export class Pod {
       return turnOf(owner.process).then(() => result);
     };
     this.thread = thread;
+    this.hostedUs = world.nowUs;
     this.#log('hosts the instance', { host });
     if (host !== this.host) counters.add('address guessed wrongly');
     const { controller, processes } = await call(async () => {
@@ -182,7 +189,7 @@ export class Pod {
       // The simulated network stands in for the message port.
       connect: () => undefined,
       report: () => call(() => controller.report()),
-      register: (isLeaving) => call(() => processes.registerHost(isLeaving)),
+      register: (isLeaving, isHurried) => call(() => processes.registerHost(isLeaving, isHurried)),
       isLastOfVoter: () => undefined,
       stop: () => (stopping ??= call(() => controller.stop()).then(() => this.#endThread(thread, false))),
     };

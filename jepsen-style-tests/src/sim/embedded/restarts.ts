@@ -6,7 +6,7 @@ import type { Pod } from './pod.ts';
 import { Volume } from './volume.ts';
 
 /** `once` jobs whose completion a cluster has acknowledged. */
-class Records {
+export class Records {
   readonly #fleet: Fleet;
   readonly #names: string[] = [];
 
@@ -59,7 +59,7 @@ async function deployOption(fleet: Fleet, minVoters: Fleet['minVoters']): Promis
 }
 
 /** Runs a scenario with `minVoters: 3`. It removes the option afterwards, because other scenarios scale down. */
-function withOption(run: Scenario['run']): Scenario['run'] {
+export function withOption(run: Scenario['run']): Scenario['run'] {
   return async (fleet) => {
     const { judge } = fleet.context;
     await deployOption(fleet, 3);
@@ -178,7 +178,7 @@ export const RESTART_SCENARIOS: Readonly<Record<string, Scenario>> = {
   'minVoters: quick deploy while dead learners fill the cluster': {
     instances: 3,
     run: withOption(async (fleet) => {
-      await fleet.scaleTo(7);
+      await fleet.scaleTo(10);
       const { pods, voters } = fleet;
       for (const pod of pods) if (!voters.includes(pod)) pod.kill();
       await fleet.pass(fleet.chance.pick([600, 6000]));

@@ -79,7 +79,7 @@ export const ROLLOUT_SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   'rollout onto full disks': {
     async run(fleet) {
-      await fleet.scaleTo(fleet.chance.pick([1, 2, 3, 7]));
+      await fleet.scaleTo(fleet.chance.pick([1, 2, 3, 10]));
       await rollOut(fleet, ({ volume }) => {
         volume.isFull = true;
       });
@@ -88,7 +88,7 @@ export const ROLLOUT_SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   'rollout with blocked peer ports': {
     async run(fleet) {
-      await fleet.scaleTo(fleet.chance.pick([3, 3, 7]));
+      await fleet.scaleTo(fleet.chance.pick([3, 3, 10]));
       await rollOut(fleet, ({ host }) => fleet.context.internet.blockedPeerPorts.add(host));
     },
   },

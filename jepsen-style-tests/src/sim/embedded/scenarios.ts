@@ -2,6 +2,7 @@ import { InitError, type InitRequest } from 'lockd/service';
 import { expectThat } from '../world/violation.ts';
 import { BOOT_SCENARIOS } from './boots.ts';
 import type { Fleet, Scenario } from './fleet.ts';
+import { FULL_CLUSTER_SCENARIOS, LARGE_FLEET_SCENARIOS } from './large-fleets.ts';
 import { MACHINE_SCENARIOS } from './machines.ts';
 import { SHORT_PAUSE_MS } from './operator.ts';
 import type { Pod } from './pod.ts';
@@ -221,7 +222,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   },
 
   'one write of two voters fails, no seat is free': {
-    instances: 8,
+    instances: 11,
     async run(fleet) {
       for (const { volume } of followersOf(fleet)) volume.disk?.failNext('batch');
       await fleet.pass(2000);
@@ -281,9 +282,14 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...BOOT_SCENARIOS,
   ...RESTART_SCENARIOS,
   ...SLOWNESS_SCENARIOS,
+  ...FULL_CLUSTER_SCENARIOS,
 };
 
-export const EMBEDDED_FAULTS: readonly string[] = [...Object.keys(BEGINNINGS), ...Object.keys(SCENARIOS)];
+export const EMBEDDED_FAULTS: readonly string[] = Object.keys({
+  ...BEGINNINGS,
+  ...SCENARIOS,
+  ...LARGE_FLEET_SCENARIOS,
+});
 
 /** Starts a new instance on the disk of each of `pods`, in random order. Their addresses may change. */
 async function restart(fleet: Fleet, pods: readonly Pod[]): Promise<void> {

@@ -2,12 +2,15 @@ import type { Print, SimulationRequest, SimulationResult } from '../simulation.t
 import { type Run, runOnce } from '../world/run.ts';
 import { Violation } from '../world/violation.ts';
 import { Fleet, type Scenario } from './fleet.ts';
+import { LARGE_FLEET_SCENARIOS } from './large-fleets.ts';
 import { BEGINNINGS, SCENARIOS } from './scenarios.ts';
 
 /** Simulates applications that call `embed()`: bootstraps a cluster, then runs two random scenarios on it. */
 export function simulateEmbedded(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
+  const isLarge = request.faults?.some((name) => name in LARGE_FLEET_SCENARIOS) === true;
+  const scenarios = isLarge ? { ...SCENARIOS, ...LARGE_FLEET_SCENARIOS } : SCENARIOS;
   return runOnce(request, print, { nodes: 3, clients: 1, restless: [] }, (parts) =>
-    runOf(request, new Fleet(request.seed, parts), BEGINNINGS, SCENARIOS, 2),
+    runOf(request, new Fleet(request.seed, parts), BEGINNINGS, scenarios, 2),
   );
 }
 

@@ -80,6 +80,18 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
     },
   },
 
+  'full cluster: blue-green deploy and scale-in': {
+    async run(deployment) {
+      await keepsCluster(deployment, async () => {
+        await deployment.scaleTo(deployment.chance.pick([7, 11]));
+        deployment.strategy = deployment.replicas;
+        deployment.apply();
+        await deployment.rolledOut();
+        await deployment.scaleTo(3);
+      });
+    },
+  },
+
   'scale to zero and back': {
     mayLoseLocks: true,
     async run(deployment) {

@@ -41,9 +41,14 @@ export class LeaderRouting {
   #shortLives = 0;
   #cursor = 0;
   readonly #random: () => number;
+  readonly #own: string | undefined;
 
-  /** `random` returns uniform numbers in [0, 1). It spreads the first connections of clients over the endpoints. */
-  constructor(configured: readonly string[], random: () => number) {
+  /**
+   * `random` returns uniform numbers in [0, 1). It spreads the first connections of clients over the endpoints. `own`
+   * is the endpoint of an embedded client's own instance.
+   */
+  constructor(configured: readonly string[], random: () => number, own?: string) {
+    this.#own = own;
     this.#configured = configured;
     this.#random = random;
     this.#cursor = Math.floor(random() * configured.length);
@@ -146,19 +151,24 @@ export class LeaderRouting {
   }
 
   /**
-   * Returns the next endpoint to try: the leader if it can be reached, otherwise the next one in turn. Endpoints that
-   * have failed lately, or whose connection was lost, come last. Leaves out those in `busy`, which have a connection.
-   * Returns undefined if none is left.
+   * Returns the next endpoint to try: the leader if it can be reached, then the client's own instance if that is a
+   * member, otherwise the next one in turn. Endpoints that have failed lately, or whose connection was lost, come last.
+   * Leaves out those in `busy`, which have a connection. Returns undefined if none is left.
    */
   next(nowMs: number, busy: ReadonlySet<string> = NONE): string | undefined {
     const leader = this.leaderToTry(nowMs);
     if (leader !== undefined && !busy.has(leader)) return leader;
+    const isPromising = (endpoint: string): boolean =>
+      endpoint !== this.#lastLost && this.#isReachable(endpoint, nowMs);
+    // A member learns of the next leader as early as any node, and a connection to it costs no other machine anything.
+    const ownNode = [...this.#learnt.values()].find((endpoint) => endpoint === this.#own);
+    if (ownNode !== undefined && !busy.has(ownNode) && isPromising(ownNode)) return ownNode;
     const endpoints = this.endpoints;
     let oldest: string | undefined;
     for (let step = 0; step < endpoints.length; step++) {
       const endpoint = endpoints[(this.#cursor + step) % endpoints.length] as string;
       if (busy.has(endpoint)) continue;
-      if (endpoint !== this.#lastLost && this.#isReachable(endpoint, nowMs)) {
+      if (isPromising(endpoint)) {
         this.#cursor = (this.#cursor + step + 1) % endpoints.length;
         return endpoint;
       }

@@ -140,7 +140,7 @@ export class ClientCore implements RequestHost {
     this.random = parts.random;
     this.events = new Emitter(options.onListenerError, parts.keepContext);
     const random = (): number => parts.random.next();
-    const routing = new LeaderRouting(options.endpoints, random);
+    const routing = new LeaderRouting(options.endpoints, random, embedding && options.endpoints[0]);
     this.timers = new TimerQueue(parts.clock, this);
     this.connector = new Connector(this, options, routing, {
       timers: this.timers,

@@ -132,8 +132,9 @@ export const WARNINGS = {
     cure: 'Run one replica, or use the setup that the message names.',
   },
   LOCKD_NO_VOLUME: {
-    meaning: 'The data directory of a container is not on a named volume, so each container has its own locks.',
-    cure: 'Mount one named volume in all containers, and put the data directory on it.',
+    meaning:
+      "The data directory ends with its container. With `'this-machine'`, each container then has its own locks. With `minVoters: 3`, a restart can lose the quorum and all records.",
+    cure: "Put the data directory on a named volume: one for all containers with `'this-machine'`, and otherwise one for each instance.",
   },
   LOCKD_LOCAL_VOLUME: {
     meaning: 'Only the containers that mount this volume on this machine share the locks.',
@@ -168,6 +169,11 @@ export const WARNINGS = {
     meaning:
       'The last process of a voter has exited without handing its vote over. This warning goes directly to stderr.',
     cure: 'On SIGTERM and SIGINT, call `cluster.leave()` first, and await `close()` last.',
+  },
+  LOCKD_HANDOVER_FAILED: {
+    meaning:
+      '`leave()` or `close()` has stopped waiting while the instance is still a voter, although other instances stay. If a quorum of the voters exits like this, grants stop, and records can be lost.',
+    cure: 'Keep the data directory, and run `lockd status`. If there is no leader, restart the instance with that directory. Raise `handover` and the grace period, or stop fewer instances at a time.',
   },
   LOCKD_NEW_CLUSTER: {
     meaning:

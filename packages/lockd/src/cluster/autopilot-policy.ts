@@ -1,11 +1,19 @@
 import type { NodeId } from '@lockd/raft';
-import { type Located, machineWithQuorum, mostSpread } from './failure-domains.ts';
+import { type Located, machineWithQuorum, mostSpread, spreadsAsWell } from './failure-domains.ts';
 
 /** Limits and timeouts of the autopilot, which adds, promotes and removes members. Durations are in milliseconds. */
 export const AUTOPILOT = {
   voters: 3,
-  /** The desired number of voters plus learners. Spare learners can replace all voters at once in a scale-down. */
-  targetSize: 7,
+  /** The desired number of voters plus learners, including `newestSeats`. */
+  targetSize: 10,
+  /** This many of the newest instances are members, so that a deploy copies the log before it stops the voters. */
+  newestSeats: 3,
+  /** A cluster with this many members may have spare instances, because a leader of version 0.7 admits no more. */
+  fullSize: 7,
+  /** Spare instances ask to join within this time after a seat has become free, even if the leader changes. */
+  sparesMs: 3000,
+  /** A learner that has not caught up for this long no longer delays the admission of others. */
+  copyMs: 30_000,
   /**
    * Hard limit on members. Unresponsive members do not count toward `targetSize`, so a crash loop could otherwise add
    * members without end.
@@ -39,13 +47,21 @@ export interface MemberView extends Located {
   readonly diskFullMs: number;
   /** Time since the member announced that it is leaving the cluster. Undefined if it is not leaving. */
   readonly leavingMs: number | undefined;
-  /** When the member's process started, by its wall clock. Used only as a tie-breaker when voters are chosen. */
+  /** Whether a leaving member has too little time to wait for other leavers. Default false. */
+  readonly isHurried?: boolean | undefined;
+  /** For how long this leader has known the member. Default 0. */
+  readonly memberMs?: number | undefined;
+  /** When the member's instance started, by its wall clock. `UNKNOWN_START` before its first handshake. */
   readonly startedMs: number;
 }
+
+export const UNKNOWN_START: number = Number.MAX_SAFE_INTEGER;
 
 /** An instance that asks to become a member. */
 export interface Applicant extends Located {
   readonly name: NodeId;
+  /** The value that `MemberView` will have, or admission and removal could alternate. Absent before 0.8.0. */
+  readonly startedMs?: number | undefined;
 }
 
 /** The leader's view of a cluster in which no change is in progress. */
@@ -62,6 +78,8 @@ export interface EmbeddedView {
   readonly applicants: readonly Applicant[];
   /** Whether the leader has `minVoters: 3`. Default false. */
   readonly keepsVoters?: boolean | undefined;
+  /** Whether the cluster had `fullSize` members within `sparesMs`. Default false. */
+  readonly wasFull?: boolean | undefined;
 }
 
 /** A standalone cluster, whose members are listed in `--initial-cluster`. */
@@ -100,12 +118,13 @@ export function nextChange(view: ClusterView): Change | undefined {
 
 /**
  * Whether the cluster has room for `applicant` after the applicants that are `ahead` of it in the queue. A full cluster
- * still admits an instance that lets the voters span more zones or machines, and removes a learner afterwards.
+ * still admits one of the newest instances, or one that lets the voters span more zones or machines. It removes a
+ * learner afterwards.
  */
 export function hasRoomFor(applicant: Applicant, ahead: readonly Applicant[], members: readonly MemberView[]): boolean {
   if (members.length + ahead.length >= AUTOPILOT.maxMembers) return false;
-  const counted: Located[] = [...members.filter(countsTowardSize), ...ahead];
-  if (counted.length < AUTOPILOT.targetSize) return true;
+  const counted: Applicant[] = [...members.filter(countsTowardSize), ...ahead];
+  if (counted.length < AUTOPILOT.targetSize || isAmongNewest(applicant, counted)) return true;
   return hasDomain(applicant) && mostSpread([...counted, applicant], AUTOPILOT.voters).includes(applicant);
 }
 
@@ -117,11 +136,28 @@ export function isSurplus(applicant: Applicant, ahead: readonly Applicant[], mem
   return !hasRoomFor(applicant, ahead, members) && members.filter(isEligible).length >= AUTOPILOT.voters;
 }
 
+/**
+ * Whether a surplus applicant must not report yet that it is ready, because the newer instances have not caught up. An
+ * orchestrator that stops one old instance for each ready one would otherwise stop the voters during those copies.
+ */
+export function awaitsCopies(applicant: Applicant, members: readonly MemberView[]): boolean {
+  return isAmongNewest(applicant, members.filter(isEligible));
+}
+
+/** An instance that started at the same time counts as newer, so that two such instances never displace each other. */
+function isAmongNewest({ name, startedMs: ownMs }: Applicant, others: readonly Applicant[]): boolean {
+  if (ownMs === undefined) return false;
+  const isNewer = ({ startedMs = UNKNOWN_START }: Applicant): boolean =>
+    startedMs !== UNKNOWN_START && startedMs >= ownMs;
+  return others.filter((other) => other.name !== name && isNewer(other)).length < AUTOPILOT.newestSeats;
+}
+
 /** Whether a leaving voter keeps its vote, and has no successor to wait for. */
 export function isKept(view: EmbeddedView, name: NodeId): boolean {
-  const { ledMs, members, applicants } = view;
+  const { ledMs, members, applicants, wasFull = false } = view;
   const { isVoter = false, leavingMs = 0 } = members.find((member) => member.name === name) ?? {};
-  const hasWaited = leavingMs >= AUTOPILOT.shrinkAfterMs && ledMs >= AUTOPILOT.keepVotersMs;
+  const waitMs = wasFull ? AUTOPILOT.sparesMs : AUTOPILOT.shrinkAfterMs;
+  const hasWaited = leavingMs >= waitMs && ledMs >= AUTOPILOT.keepVotersMs;
   const isAnyJoining = applicants.length > 0 || members.some((member) => !member.isVoter && countsTowardSize(member));
   return isVoter && keepsThreeVoters(view) && hasWaited && !isAnyJoining && nextChange(view) === undefined;
 }
@@ -161,7 +197,8 @@ function newVoters(view: EmbeddedView): Change | undefined {
         one.startedMs - other.startedMs,
     );
   const isIntact = voters.length === AUTOPILOT.voters && !voters.some((voter) => isLeaving(voter) || hasFailed(voter));
-  if (isIntact) return betterSpread(eligible);
+  if (isIntact) return betterSpread(eligible) ?? olderQuorum(view, eligible);
+  if (view.wasFull === true && awaitsOtherLeavers(voters)) return undefined;
   if (eligible.length >= AUTOPILOT.voters) return withVoters(mostSpread(eligible, AUTOPILOT.voters));
   if (keepsThreeVoters(view) && voters.some(isLeaving) && !voters.every(hasFailed))
     return partialHandover(voters, eligible);
@@ -173,6 +210,16 @@ function newVoters(view: EmbeddedView): Change | undefined {
   // Shrink to one voter, never to two: with two voters, a crash of either would stop the cluster.
   if (mustShrink && eligible.length > 0) return withVoters(eligible.slice(0, 1));
   return healthyQuorum(voters, eligible);
+}
+
+/**
+ * Whether the first voter has only just begun to leave. Many instances may be stopping, and a vote that goes to one of
+ * them must move again, under a new leader.
+ */
+function awaitsOtherLeavers(voters: readonly MemberView[]): boolean {
+  const canWait = ({ leavingMs = 0, isHurried = false }: MemberView): boolean =>
+    leavingMs < AUTOPILOT.shrinkAfterMs && !isHurried;
+  return voters.some(isLeaving) && voters.every(canWait) && !voters.some(hasFailed);
 }
 
 /**
@@ -214,11 +261,32 @@ function betterSpread(eligible: readonly MemberView[]): Change | undefined {
   return learner === undefined ? undefined : withVoters(mostSpread([...voters, learner], AUTOPILOT.voters));
 }
 
+/**
+ * Moves a vote to a learner that is older than a quorum of the voters. The newest instances get the votes if all other
+ * members of a large fleet stop together, and their release may yet crash. The leader stays a voter.
+ */
+function olderQuorum({ leader, members, wasFull }: EmbeddedView, eligible: readonly MemberView[]): Change | undefined {
+  const voters = eligible.filter(({ isVoter }) => isVoter);
+  if (wasFull !== true || voters.length < AUTOPILOT.voters || members.some(isLeaving)) return undefined;
+  for (const learner of eligible.filter(({ isVoter }) => !isVoter)) {
+    const newer = voters.filter(({ startedMs }) => startedMs > learner.startedMs);
+    if (newer.length < AUTOPILOT.voters / 2) continue;
+    const swapped = newer
+      .filter(({ name }) => name !== leader)
+      .map((replaced) => voters.map((voter) => (voter === replaced ? learner : voter)))
+      .findLast((next) => spreadsAsWell(next, voters));
+    if (swapped !== undefined) return withVoters(swapped);
+  }
+  return undefined;
+}
+
 function withVoters(voters: readonly MemberView[]): Change {
   return { type: 'voters', voters: voters.map(({ name }) => name) };
 }
 
-function admission({ members, applicants }: EmbeddedView): Change | undefined {
+function admission({ members, applicants, wasFull }: EmbeddedView): Change | undefined {
+  // Copies share the leader's time, and a handover needs only three.
+  if (wasFull === true && members.filter(isCopying).length >= AUTOPILOT.voters) return undefined;
   const name = applicants.find((applicant) => hasRoomFor(applicant, [], members))?.name;
   return name === undefined ? undefined : { type: 'add', name };
 }
@@ -232,8 +300,8 @@ function retirement({ members }: EmbeddedView): Change | undefined {
 
 /**
  * Returns a learner to remove if the cluster exceeds its target size. That happens when a failed member recovers after
- * it was replaced, or when an instance was admitted for its zone or machine. Only healthy members count, so that a new
- * member that never catches up displaces no other.
+ * it was replaced, or when an instance was admitted for its age, zone or machine. Only healthy members count, so that a
+ * new member that never catches up displaces no other. The oldest learners stay, because they are the next voters.
  */
 function surplusLearner(members: readonly MemberView[]): MemberView | undefined {
   const healthy = members
@@ -241,7 +309,7 @@ function surplusLearner(members: readonly MemberView[]): MemberView | undefined 
     .sort((one, other) => Number(other.isVoter) - Number(one.isVoter) || one.startedMs - other.startedMs);
   if (healthy.length <= AUTOPILOT.targetSize) return undefined;
   const needed = mostSpread(healthy, AUTOPILOT.voters);
-  return healthy.findLast((member) => !member.isVoter && !needed.includes(member));
+  return healthy.findLast((member) => !member.isVoter && !needed.includes(member) && !isAmongNewest(member, healthy));
 }
 
 /**
@@ -266,6 +334,11 @@ function isLeaving({ leavingMs }: MemberView): boolean {
 
 function isEligible(member: MemberView): boolean {
   return member.isHealthy && !isLeaving(member);
+}
+
+function isCopying(member: MemberView): boolean {
+  const { isVoter, isHealthy, memberMs = 0 } = member;
+  return !isVoter && !isHealthy && countsTowardSize(member) && memberMs < AUTOPILOT.copyMs;
 }
 
 function hasDomain({ failureDomain }: Located): boolean {

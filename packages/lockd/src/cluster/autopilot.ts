@@ -6,7 +6,15 @@ import type { PeerTransport } from '../peers/peer-transport.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { OPERATION_LIMITS } from './admin-operation.ts';
-import { type Change, type ClusterView, type MemberView, nextChange, voterWarnings } from './autopilot-policy.ts';
+import {
+  AUTOPILOT,
+  type Change,
+  type ClusterView,
+  type MemberView,
+  nextChange,
+  UNKNOWN_START,
+  voterWarnings,
+} from './autopilot-policy.ts';
 
 const CHECK_INTERVAL_MS = 50;
 
@@ -36,15 +44,16 @@ export class Autopilot {
   readonly #roster: Roster;
   readonly #changes: Counter;
   /**
-   * The commit index when this leader first saw each member. A member whose log is shorter may lack the entry that
-   * added it, so it does not count as caught up.
+   * When this leader first saw each member, and at which commit index. A member whose log is shorter may lack the entry
+   * that added it, so it does not count as caught up.
    */
-  #firstSeen = new Map<NodeId, number>();
+  #firstSeen = new Map<NodeId, { readonly atMs: number; readonly index: number }>();
   /** Since when this leader has known that a member's disk is full. */
   #diskFullSinceMs = new Map<NodeId, number>();
   /** Undefined while this node does not serve as the leader. */
   #ledSinceMs: number | undefined;
   #nextCheckMs = 0;
+  #lastFullMs = Number.NEGATIVE_INFINITY;
 
   constructor(dependencies: AutopilotDependencies, roster: Roster) {
     this.#dependencies = dependencies;
@@ -53,6 +62,11 @@ export class Autopilot {
       'lockd_autopilot_changes_total',
       'Membership changes that the autopilot of this node has proposed.',
     );
+  }
+
+  /** See `EmbeddedView.wasFull`. Followers track it too, so that a new leader knows it. */
+  get wasFull(): boolean {
+    return this.#dependencies.clock.nowMs() - this.#lastFullMs < AUTOPILOT.sparesMs;
   }
 
   /** Makes the next `tick` check the members. */
@@ -72,6 +86,7 @@ export class Autopilot {
     if (nowMs < this.#nextCheckMs) return;
     this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
     const { isReady, configuration } = driver.status();
+    if (membersOf(configuration).length >= AUTOPILOT.fullSize) this.#lastFullMs = nowMs;
     if (!isReady) {
       this.#firstSeen.clear();
       this.#diskFullSinceMs.clear();
@@ -97,13 +112,16 @@ export class Autopilot {
     const { configuration, commitIndex } = driver.status();
     const nowMs = clock.nowMs();
     const names = membersOf(configuration);
-    this.#firstSeen = new Map(names.map((name) => [name, this.#firstSeen.get(name) ?? commitIndex]));
+    this.#firstSeen = new Map(
+      names.map((name) => [name, this.#firstSeen.get(name) ?? { atMs: nowMs, index: commitIndex }]),
+    );
     const full = names.filter((name) => (name === self ? driver.isDiskFull : transport.isDiskFull(name)));
     this.#diskFullSinceMs = new Map(full.map((name) => [name, this.#diskFullSinceMs.get(name) ?? nowMs]));
     return names.map((name) => ({
       name,
       isVoter: configuration.voters.includes(name),
       leavingMs: this.#roster.leavingMs(name),
+      memberMs: nowMs - (this.#firstSeen.get(name)?.atMs ?? nowMs),
       failureDomain: (name === self ? own : transport.lastVersionOf(name))?.failureDomain,
       diskFullMs: nowMs - (this.#diskFullSinceMs.get(name) ?? nowMs),
       ...(name === self ? this.#ownHealth() : this.#healthOf(name, commitIndex)),
@@ -141,13 +159,16 @@ export class Autopilot {
     const isLoading = state === 'snapshot' && version !== undefined;
     const silentMs = isLoading ? 0 : clock.nowMs() - lastHeardMs;
     const isResponsive = version !== undefined && silentMs < electionTimeoutMs && stalledMs < STALL_REPORT_MS;
-    const neededIndex = Math.max(this.#firstSeen.get(name) ?? 0, commitIndex - OPERATION_LIMITS.promoteLagEntries);
+    const neededIndex = Math.max(
+      this.#firstSeen.get(name)?.index ?? 0,
+      commitIndex - OPERATION_LIMITS.promoteLagEntries,
+    );
     const isCaughtUp = state === 'replicate' && matchIndex >= neededIndex && driver.instanceOf(name) !== undefined;
     return {
       isHealthy: isResponsive && isCaughtUp && !transport.isDiskFull(name),
       silentMs,
       stalledMs,
-      startedMs: version?.sinceMs ?? Number.MAX_SAFE_INTEGER,
+      startedMs: transport.lastVersionOf(name)?.sinceMs ?? UNKNOWN_START,
     };
   }
 

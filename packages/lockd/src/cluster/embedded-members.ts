@@ -4,6 +4,7 @@ import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import { Autopilot, type AutopilotDependencies, type Roster } from './autopilot.ts';
 import {
   type Applicant,
+  awaitsCopies,
   type EmbeddedView,
   isKept,
   isSurplus,
@@ -33,6 +34,8 @@ export interface MembershipRequest {
   /** Last index of the instance's log, or 0 if the log is empty. */
   readonly lastIndex: number;
   readonly failureDomain?: string | undefined;
+  readonly startedMs?: Applicant['startedMs'];
+  readonly isHurried?: MemberView['isHurried'];
   /**
    * True until a leader has connected to the instance's peer port. Meanwhile the instance is neither added nor
    * promoted. Default false.
@@ -45,7 +48,10 @@ export class EmbeddedMembers implements Roster {
   readonly autopilot: Autopilot;
   readonly #dependencies: EmbeddedMembersDependencies;
   readonly #applicants = new Map<NodeId, Applicant & { readonly address: MemberAddress; readonly lastMs: number }>();
-  readonly #leaving = new Map<NodeId, { readonly firstMs: number; readonly lastMs: number }>();
+  readonly #leaving = new Map<
+    NodeId,
+    { readonly firstMs: number; readonly lastMs: number; readonly isHurried: boolean }
+  >();
   /** For each member, when it last reported that no leader has been able to connect to its peer port. */
   readonly #unreached = new Map<NodeId, number>();
 
@@ -62,7 +68,7 @@ export class EmbeddedMembers implements Roster {
   join(request: MembershipRequest): JoinStatus | undefined {
     const { clock, driver, levels, addresses } = this.#dependencies;
     if (!driver.status().isReady) return undefined;
-    const { name, peer, client, failureDomain, isUnreached = false } = request;
+    const { name, peer, client, failureDomain, startedMs, isUnreached = false } = request;
     this.#leaving.delete(name);
     const members = this.autopilot.members();
     const member = members.find((candidate) => candidate.name === name);
@@ -90,6 +96,7 @@ export class EmbeddedMembers implements Roster {
     this.#applicants.set(name, {
       name,
       failureDomain,
+      startedMs,
       address: { peer, client, isGiven: false },
       lastMs: clock.nowMs(),
     });
@@ -102,13 +109,13 @@ export class EmbeddedMembers implements Roster {
     const { clock, driver } = this.#dependencies;
     const { isReady, configuration } = driver.status();
     if (!isReady) return undefined;
-    const { name } = request;
+    const { name, isHurried = false } = request;
     this.#applicants.delete(name);
     if (!membersOf(configuration).includes(name))
       return request.lastIndex === 0 || this.#wasRemoved(request) ? 'removed' : 'waiting';
     const lastMs = clock.nowMs();
     const leavingMs = this.leavingMs(name);
-    this.#leaving.set(name, { firstMs: lastMs - (leavingMs ?? 0), lastMs });
+    this.#leaving.set(name, { firstMs: lastMs - (leavingMs ?? 0), lastMs, isHurried });
     if (leavingMs === undefined) this.#wake();
     return 'waiting';
   }
@@ -117,6 +124,17 @@ export class EmbeddedMembers implements Roster {
   isKept(name: NodeId): boolean {
     const view = this.#dependencies.own.keepsVoters && this.autopilot.settledView();
     return view?.mode === 'embedded' && isKept(view, name);
+  }
+
+  /** Whether an instance that was answered `full` must wait for the newest instances to catch up. */
+  awaitsCopies(request: MembershipRequest): boolean {
+    return awaitsCopies(request, this.#withReports(this.autopilot.members()));
+  }
+
+  /** Returns the members and applicants that have not asked this leader to leave. */
+  staying(): NodeId[] {
+    const members = membersOf(this.#dependencies.driver.status().configuration);
+    return [...new Set([...members, ...this.#applicants.keys()])].filter((name) => this.leavingMs(name) === undefined);
   }
 
   leavingMs(name: NodeId): number | undefined {
@@ -132,6 +150,7 @@ export class EmbeddedMembers implements Roster {
       mode: 'embedded',
       leader: this.#dependencies.self,
       ledMs,
+      wasFull: this.autopilot.wasFull,
       members: this.#withReports(members),
       applicants: [...this.#applicants.values()],
       keepsVoters: this.#dependencies.own.keepsVoters,
@@ -155,9 +174,13 @@ export class EmbeddedMembers implements Roster {
     return lastIndex > 0 && lastIndex <= driver.status().appliedIndex;
   }
 
-  /** A member that has reported an unreachable peer port cannot become a voter. */
+  /** Adds what the members have reported. A member with an unreachable peer port cannot become a voter. */
   #withReports(members: readonly MemberView[]): MemberView[] {
-    return members.map((member) => (this.#unreached.has(member.name) ? { ...member, isHealthy: false } : member));
+    return members.map((member) => ({
+      ...member,
+      isHealthy: member.isHealthy && !this.#unreached.has(member.name),
+      isHurried: this.#leaving.get(member.name)?.isHurried,
+    }));
   }
 
   #expire(members: readonly MemberView[]): void {

@@ -24,6 +24,13 @@ export function mostSpread<Candidate extends Located>(candidates: readonly Candi
   return selected;
 }
 
+/** Whether `these` cover at least as many zones, and as many machines, as `those`. */
+export function spreadsAsWell(these: readonly Located[], those: readonly Located[]): boolean {
+  return [zoneOf, machineOf].every(
+    (domainOf) => new Set(these.map(domainOf)).size >= new Set(those.map(domainOf)).size,
+  );
+}
+
 /** Returns the machine on which a quorum of several voters runs, or undefined. */
 export function machineWithQuorum(voters: readonly Located[]): string | undefined {
   if (voters.length < 2) return undefined;

@@ -169,7 +169,7 @@ export class NodeService {
   }
 
   /** Handles the join and leave requests of embedded instances. Undefined unless `hasSeats` is set. */
-  get seats(): Pick<EmbeddedMembers, 'join' | 'leave' | 'isKept'> | undefined {
+  get seats(): Pick<EmbeddedMembers, 'join' | 'leave' | 'isKept' | 'staying' | 'awaitsCopies'> | undefined {
     return this.#parts.embeddedMembers;
   }
 

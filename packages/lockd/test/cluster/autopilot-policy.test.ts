@@ -2,6 +2,7 @@ import { nodeId } from '@lockd/raft';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
+  awaitsCopies,
   type Change,
   hasRoomFor,
   isKept,
@@ -13,6 +14,9 @@ import {
 const STATES: Readonly<Record<string, Partial<MemberView>>> = {
   leaving: { leavingMs: 0 },
   overdue: { leavingMs: 1000 },
+  hurried: { leavingMs: 0, isHurried: true },
+  waited: { leavingMs: 3000 },
+  stuck: { isHealthy: false, memberMs: 30_000 },
   behind: { isHealthy: false },
   quiet: { isHealthy: false, silentMs: 4999 },
   silent: { isHealthy: false, silentMs: 5000 },
@@ -47,8 +51,8 @@ describe('embedded instances, with A as the leader', () => {
   test.each([
     ['A B C d', '', 'nothing'],
     ['A', 'x y', 'add x'],
-    ['A B C d e f g', 'x', 'nothing'],
-    ['A B C d e f g:silent', 'x', 'add x'],
+    ['A B C d e f g p q r', 'x', 'nothing'],
+    ['A B C d e f g:silent p q r', 'x', 'add x'],
     ['A:leaving B:leaving C:leaving d:behind e:behind f:behind g:behind', 'x', 'add x'],
     ['A b', '', 'nothing'],
     ['A b c:behind', '', 'nothing'],
@@ -68,7 +72,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A B C d:leaving', '', 'remove d'],
     ['A B C d:silent', '', 'nothing'],
     ['A B C d:gone', '', 'remove d'],
-    ['A B C d e f g h', '', 'remove h'],
+    ['A B C d e f g h p q r', '', 'remove h'],
     // Cases with a member whose disk is full.
     ['A B C:filling d', '', 'nothing'],
     ['A B C:full d', '', 'voters A B d'],
@@ -84,7 +88,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A:full b:full', '', 'nothing'],
     ['A:full B:full C:silent d', '', 'voters d'],
     ['A:overdue B:overdue C:overdue d:filling e:filling f:filling', '', 'nothing'],
-    ['A B C d e f g:full', 'x', 'add x'],
+    ['A B C d e f g:full p q r', 'x', 'add x'],
     // Cases with failure domains, written as `@machine` or `@zone/machine`.
     ['A@1 b@1 c@2 d@2 e@3', '', 'voters A c e'],
     ['A@x/1 b@x/2 c@x/3 d@y/4', '', 'voters A b d'],
@@ -101,10 +105,10 @@ describe('embedded instances, with A as the leader', () => {
     ['A@1 B@1 C@2:quiet d@3', '', 'nothing'],
     ['A B C d@1 e@2 f@3', '', 'nothing'],
     ['A@1 B@1 C@2 d', '', 'nothing'],
-    ['A@1 B@1 C@2 d@1 e@1 f@2 g@2', 'w x@2 y@3', 'add y'],
-    ['A@1 B@1 C@2 d@1 e@1 f@2 g@2 h@3:behind', 'y@3', 'nothing'],
-    ['A@1 B@2 C@3 d@1 e@1 f@2 g@2', 'x@4', 'nothing'],
-    ['A@1 B@1:quiet C@2 d@1 e@1 f@2 g@2 h@2 i@3', '', 'remove h'],
+    ['A@1 B@1 C@2 d@1 e@1 f@2 g@2 p@1 q@1 r@1', 'w x@2 y@3', 'add y'],
+    ['A@1 B@1 C@2 d@1 e@1 f@2 g@2 h@3:behind p@1 q@1 r@1', 'y@3', 'nothing'],
+    ['A@1 B@2 C@3 d@1 e@1 f@2 g@2 p@1 q@1 r@1', 'x@4', 'nothing'],
+    ['A@1 B@1:quiet C@2 d@1 e@1 f@2 g@2 h@2 i@3 p@1 q@1 r@1', '', 'remove h'],
   ])(
     'automatic membership management chooses the next change from the members\' health and join requests (members %s, voters in capitals; joining: "%s"; change: %s)',
     (text, applicants, expected) => {
@@ -126,9 +130,9 @@ describe('embedded instances, with A as the leader', () => {
 
   test.each([
     ['A B C:silent d e f', 'voters A B d'],
-    ['A B C d e f g h', 'remove h'],
+    ['A B C d e f g h p q r', 'remove h'],
   ])(
-    'automatic membership management promotes the oldest learner and removes the newest, whatever their order in the configuration (members %s)',
+    'automatic membership management promotes the oldest learner and removes the fourth newest, whatever their order in the configuration (members %s)',
     (text, expected) => {
       const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
       expect(shown(nextChange({ ...view, members: members(text).toReversed() }))).toBe(expected);
@@ -210,7 +214,7 @@ test('instances that wait to join count toward the limit of 32 members', () => {
 
 test.each([
   ['B A C:overdue', 'voters A'],
-  ['d e f g h A B C', 'remove h'],
+  ['d e f g h A B C p q r', 'remove h'],
 ])(
   'automatic membership management keeps the leader, and then other voters, in preference to older members (members %s; expected change: %s)',
   (text, expected) => {
@@ -263,6 +267,80 @@ describe('minVoters: 3, with A as the leader', () => {
       fc.property(fc.constantFrom('', 'leaving', 'overdue'), others, (own, states) => {
         const change = nextChange(viewOf([own, ...states].map((state, at) => `${'ABCdefg'[at]}:${state}`).join(' ')));
         expect(change?.type === 'voters' ? new Set(change.voters).size : 3).toBe(3);
+      }),
+    );
+  });
+});
+
+describe('a cluster that was full lately, with A as the leader', () => {
+  const viewOf = (all: MemberView[], applicants: MemberView[] = []) =>
+    ({ mode: 'embedded', leader: nodeId('A'), ledMs: 500, wasFull: true, members: all, applicants }) as const;
+
+  test.each([
+    ['A B C:leaving d', 'nothing'],
+    ['A B C:overdue d e f', 'voters A B d'],
+    ['A B C:hurried d', 'voters A B d'],
+    ['A B:silent C:leaving d e', 'voters A d e'],
+    ['A B:overdue C:overdue', 'voters A'],
+    ['A B C d e f g h x i j', 'add x'],
+    ['A B C d e f g x h i j', 'nothing'],
+    ['A B C d e f g h i j k:behind', 'nothing'],
+    ['A B C d:behind e:behind f:behind x', 'nothing'],
+    ['A B C d:stuck e:behind f:behind x', 'add x'],
+    ['A B C d:silent e:behind f:behind x', 'add x'],
+    ['d e f g A B C', 'voters A B d'],
+    ['B e C g A h i', 'voters A B e'],
+    ['B e f g A h C', 'voters A B e'],
+    ['B C f g A h i', 'nothing'],
+    ['d@1 e@3 f@1 g@1 A@1 B@2 C@3', 'voters A B e'],
+    ['d e f g:leaving A B C', 'remove g'],
+  ])('the instances %s, of which x is an applicant, lead to: %s', (text, expected) => {
+    const all = members(text);
+    const view = viewOf(
+      all.filter(({ name }) => name !== 'x'),
+      all.filter(({ name }) => name === 'x'),
+    );
+    expect(shown(nextChange(view))).toBe(expected);
+  });
+
+  test('with minVoters: 3, a leaver waits 3 s for spare instances', () => {
+    const mayStop = (text: string) => isKept({ ...viewOf(members(text)), keepsVoters: true }, nodeId('C'));
+    expect(['A B C:overdue', 'A B C:waited'].map(mayStop)).toEqual([false, true]);
+  });
+
+  test('a surplus instance awaits the copies of three newer ones', () => {
+    const awaits = (text: string) => awaitsCopies({ name: nodeId('x'), startedMs: 3 }, members(text));
+    expect(['A B C d e f:behind', 'A B C d e f'].map(awaits)).toEqual([true, false]);
+  });
+
+  test('with any clocks and failure domains, the changes end, and the three newest instances are members', () => {
+    const instance = fc.record({
+      startedMs: fc.nat(20),
+      failureDomain: fc.constantFrom(undefined, 'x/1', 'x/1', 'x/1', 'x/2', 'y/3', 'z/4'),
+    });
+    const newest = (some: MemberView[]) =>
+      some
+        .map(({ startedMs }) => startedMs)
+        .sort((a, b) => b - a)
+        .slice(0, 3);
+    fc.assert(
+      fc.property(fc.array(instance, { minLength: 16, maxLength: 16 }), (drawn) => {
+        const all = members('A B C d e f g h i j k l m n o p').map((member, at) => ({ ...member, ...drawn[at] }));
+        let seated = all.slice(0, 3);
+        for (let changes = 0; ; changes++) {
+          const change = nextChange(
+            viewOf(
+              seated,
+              all.filter((each) => !seated.includes(each)),
+            ),
+          );
+          if (change === undefined) break;
+          expect(changes).toBeLessThan(50);
+          if (change.type === 'voters') for (const each of seated) each.isVoter = change.voters.includes(each.name);
+          else
+            seated = all.filter((each) => (each.name === change.name ? change.type === 'add' : seated.includes(each)));
+        }
+        expect([seated.length, newest(seated)]).toEqual([10, newest(all)]);
       }),
     );
   });

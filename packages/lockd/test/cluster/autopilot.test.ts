@@ -53,7 +53,7 @@ function leaderOf(names: string, peers: Record<string, Peer> = {}) {
   };
   const transport = {
     versionOf: (name: string) => (peer(name).isConnected ? { sinceMs: peer(name).sinceMs } : undefined),
-    lastVersionOf: (name: string) => ({ failureDomain: `machine-${name}` }),
+    lastVersionOf: (name: string) => ({ failureDomain: `machine-${name}`, sinceMs: peer(name).sinceMs }),
     isDiskFull: (name: string) => peer(name).isDiskFull,
   };
   const addresses = { onDiscovered: vi.fn<() => void>() };
@@ -220,7 +220,7 @@ describe('join and leave requests', () => {
   });
 
   test('when the cluster has room for one more member, the leader reserves it for the first instance that asks to join, until that instance stops sending join requests', () => {
-    const { roster, clock } = leaderOf('A B C d e f');
+    const { roster, clock } = leaderOf('A B C d e f g h i');
     const join = (...names: string[]) => names.map((name) => roster.join(request(name)));
     expect(join('x', 'y', 'x')).toEqual(['waiting', 'full', 'waiting']);
     roster.leave(request('x'));
@@ -233,10 +233,10 @@ describe('join and leave requests', () => {
 
   test('a full cluster with fewer than three healthy members keeps an applicant waiting until there is room', () => {
     const dead = { isConnected: false, silentMs: 0 };
-    const learners = { d: dead, e: dead, f: dead, g: dead };
-    expect(leaderOf('A B C d e f g', learners).roster.join(request('x'))).toBe('full');
+    const learners = { d: dead, e: dead, f: dead, g: dead, h: dead, i: dead, j: dead };
+    expect(leaderOf('A B C d e f g h i j', learners).roster.join(request('x'))).toBe('full');
 
-    const { roster, tick } = leaderOf('A B C d e f g', { ...learners, C: dead });
+    const { roster, tick } = leaderOf('A B C d e f g h i j', { ...learners, C: dead });
     expect(roster.join(request('x'))).toBe('waiting');
     expect(tick(500)).toEqual([]);
     dead.silentMs = 5000;
@@ -245,7 +245,15 @@ describe('join and leave requests', () => {
 
   test('a full cluster lets an instance wait if its third healthy member has an unreachable peer port', () => {
     const dead = { isConnected: false, silentMs: 0 };
-    const { roster } = leaderOf('A B C d e f g', { C: dead, e: dead, f: dead, g: dead });
+    const { roster } = leaderOf('A B C d e f g h i j', {
+      C: dead,
+      e: dead,
+      f: dead,
+      g: dead,
+      h: dead,
+      i: dead,
+      j: dead,
+    });
     expect(roster.join(request('x'))).toBe('full');
 
     roster.join(request('d', { isUnreached: true }));

@@ -17,7 +17,8 @@ export const HANDOVER_MS = 10_000;
 export interface LeaveOptions {
   /**
    * How long to wait until other instances of the application have taken over this instance's role as a cluster
-   * member, counted from the start of the handover. The handover continues after this time.
+   * member, counted from the start of the handover. The handover continues after this time. A voter that should have
+   * handed its vote over by then warns with `LOCKD_HANDOVER_FAILED`.
    *
    * @default '10s'
    */

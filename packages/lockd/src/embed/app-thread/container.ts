@@ -3,7 +3,8 @@ import { existsSync, readFileSync } from 'node:fs';
 
 /** Files that Docker and Podman create. */
 const CONTAINER_FILES = ['/.dockerenv', '/run/.containerenv'];
-const CONTAINER_VARIABLES = ['container', 'KUBERNETES_SERVICE_HOST', 'ECS_CONTAINER_METADATA_URI_V4'];
+/** A machine of Fly.io is a VM, but its root file system is erased like a container's. */
+const CONTAINER_VARIABLES = ['container', 'KUBERNETES_SERVICE_HOST', 'ECS_CONTAINER_METADATA_URI_V4', 'FLY_MACHINE_ID'];
 
 /** File systems on which all containers of a machine see the same file locks and sockets. */
 const LOCAL_FILE_SYSTEMS = new Set(['ext2', 'ext3', 'ext4', 'xfs', 'btrfs', 'zfs', 'f2fs']);
@@ -16,6 +17,11 @@ export type Mount =
   | { readonly type: 'unknown' | 'container-layer' | 'memory' | 'anonymous-volume' | 'local-volume' }
   /** Its file locks may not reach other containers. */
   | { readonly type: 'unsafe-file-system'; readonly fileSystem: string };
+
+/** Whether the data on this mount ends with its container, or at the latest with a deploy. */
+export function isEphemeral(mount: Mount | undefined): boolean {
+  return mount?.type === 'container-layer' || mount?.type === 'memory' || mount?.type === 'anonymous-volume';
+}
 
 export function isInContainer(): boolean {
   return (

@@ -23,6 +23,10 @@ interface MembershipArguments {
   failureDomain: string | undefined;
   /** Whether a leader has reached the sender's peer port. */
   isReached: boolean;
+  /** When the instance started, in Unix milliseconds. */
+  startedMs: number;
+  /** Whether a leaver is about to stop, so that its vote must move at once. */
+  isHurried: boolean;
   /** `directory` and `lastIndex` are undefined unless the sender runs a node. */
   directory: string | undefined;
   lastIndex: number | undefined;
@@ -35,7 +39,7 @@ interface ControlTable {
   join: { args: MembershipArguments; answer: MembershipAnswer };
   leave: { args: MembershipArguments; answer: MembershipAnswer };
   /** Registers a process that shares the instance's data directory. */
-  process: { args: { directoryId: string | undefined; isLeaving: boolean }; answer: Registration };
+  process: { args: { directoryId: string | undefined; isLeaving: boolean; isHurried?: boolean }; answer: Registration };
   /** The leader of the losing side of a fork stops a follower. */
   abandon: { args: { clusterId: string; leader: string; reason: string }; answer: object };
   /** `lockd init` sends this before `quarantine` and `bootstrap`, on the same connection. */

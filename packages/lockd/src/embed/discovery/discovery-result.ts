@@ -95,7 +95,7 @@ export function describeUnreachable(unreachable: readonly Unreachable[]): string
   return `${shortList(unreachable.map(({ client, reason }) => `${addressOf(client)} (${reason})`))} cannot be reached`;
 }
 
-function shortList(items: readonly string[]): string {
+export function shortList(items: readonly string[]): string {
   const more = items.length - ADDRESSES_SHOWN;
   return `${items.slice(0, ADDRESSES_SHOWN).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }

@@ -18,7 +18,13 @@ export interface LocalProcessesDependencies {
    * Whether the instance was a member when it started. If not, it can leave at once, because it has no vote to lose.
    */
   readonly isMember: boolean;
-  readonly controller: { setLeaving(isLeaving: boolean): void; readonly hasLeft: boolean; readonly isKept?: boolean };
+  readonly controller: {
+    setLeaving(isLeaving: boolean): void;
+    hurry?(): void;
+    readonly hasLeft: boolean;
+    readonly isKept?: boolean;
+    readonly handoverProblem?: string | undefined;
+  };
 }
 
 /**
@@ -47,29 +53,36 @@ export class LocalProcesses {
     return this.#guests.size + 1;
   }
 
-  registerHost(isLeaving: boolean): Registration {
+  registerHost(isLeaving: boolean, isHurried = false): Registration {
     this.#isHostLeaving = isLeaving;
-    return this.#update();
+    return this.#update(isHurried);
   }
 
-  answer({ directoryId, isLeaving }: Received<'process'>, connection: object): AnswerTo<'process'> {
+  answer({ directoryId, isLeaving, isHurried }: Received<'process'>, connection: object): AnswerTo<'process'> {
     if (directoryId !== this.#dependencies.directoryId) {
       this.onClosed(connection);
       return refused('another-directory', 'the instance has another data directory');
     }
     this.#guests.set(connection, isLeaving === true);
-    return { ok: true, ...this.#update() };
+    return { ok: true, ...this.#update(isHurried === true) };
   }
 
   onClosed(connection: object): void {
     if (this.#guests.delete(connection)) this.#update();
   }
 
-  #update(): Registration {
+  #update(isHurried = false): Registration {
     const { controller } = this.#dependencies;
     const isUnanimous = this.#isHostLeaving && [...this.#guests.values()].every(Boolean);
     controller.setLeaving(isUnanimous && this.#isComplete);
+    if (isHurried) controller.hurry?.();
+    const { isKept, handoverProblem } = controller;
     const phase = controller.hasLeft ? 'left' : isUnanimous ? 'leaving' : 'staying';
-    return { phase, processes: this.count, ...(controller.isKept === true && { isKept: true }) };
+    return {
+      phase,
+      processes: this.count,
+      ...(isKept === true && { isKept }),
+      ...(handoverProblem !== undefined && { handoverProblem }),
+    };
   }
 }

@@ -1,6 +1,6 @@
 import { thrownText } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
-import { sleep, within } from '../../support/clock.ts';
+import { within } from '../../support/clock.ts';
 import { RequestFailure } from '../../support/request-connection.ts';
 import {
   type Commit,
@@ -37,10 +37,12 @@ export interface ProbePlan {
   readonly sampleSize: number | undefined;
   /** Whether to read the instances' commit indexes too. Default false. */
   readonly readsCommits?: boolean;
-  /** Ends the probe with this report, without waiting for the other instances. */
+  /** Ends the probe with this report, without querying or waiting for the other instances. */
   readonly isEnough?: (report: Report) => boolean;
   /** Time between the starts of two queries. Default 0: all start at once. */
   readonly spacingMs?: number;
+  /** Whether the end of a query starts the next one, even before `spacingMs` has passed. Default false. */
+  readonly isHedged?: boolean;
 }
 
 export interface ProbeResults {
@@ -115,17 +117,27 @@ export class Prober {
     const clients = [...new Set([...known.filter(isWanted), ...this.#sample(candidates, sampleSize ?? 0)])];
     const answers: Answer[] = [];
     const failures: Unreachable[] = [];
-    await new Promise<unknown>((end) => {
-      const queries = clients.map(async (client, index) => {
-        if (index * spacingMs > 0) await sleep(clock, index * spacingMs);
-        if (this.#isStopped) return;
-        const outcome = await this.#query(client, caller, plan.readsCommits === true);
-        if (!('report' in outcome)) return void failures.push(outcome);
-        answers.push(outcome);
-        if (plan.isEnough?.(outcome.report) === true) end(undefined);
-      });
-      void Promise.all(queries).then(end);
+    let isEnough = false;
+    let end = (): void => {};
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
     });
+    const query = async (client: string): Promise<void> => {
+      const outcome = await this.#query(client, caller, plan.readsCommits === true);
+      if (!('report' in outcome)) return void failures.push(outcome);
+      answers.push(outcome);
+      isEnough ||= plan.isEnough?.(outcome.report) === true;
+      if (isEnough) end();
+    };
+    const queries: Promise<void>[] = [];
+    for (const client of clients) {
+      const previous = queries.at(-1);
+      if (previous !== undefined && spacingMs > 0)
+        await within(clock, spacingMs, plan.isHedged === true ? Promise.race([ended, previous]) : ended);
+      if (isEnough || this.#isStopped) break;
+      queries.push(query(client));
+    }
+    await Promise.race([ended, Promise.all(queries)]);
     const reports = answers.map(({ report }) => report);
     for (const { id } of reports) this.#callers.delete(id);
     reports.push(...this.#callers.values());

@@ -178,6 +178,10 @@ export interface MembershipAnswer extends Pick<Report, 'term' | 'members' | 'ind
    * because versions before 0.6.0 reject an unknown one.
    */
   readonly isKept?: true | undefined;
+  /** Set with `full` until three newer instances have caught up. Absent before 0.8.0. */
+  readonly awaitsCopies?: true | undefined;
+  /** For a leaver that must wait: the names of the members and applicants that are not leaving. Absent before 0.8.0. */
+  readonly staying?: readonly string[] | undefined;
 }
 
 /** What a stopped node's log contains. The answer to `quarantine`, which `lockd init --replaces` sends. */
@@ -214,6 +218,8 @@ export interface Registration {
   readonly processes: number;
   /** Set with `leaving` if the instance remains a member because of `minVoters`. Absent before 0.6.0. */
   readonly isKept?: true | undefined;
+  /** Set with `leaving`: why the instance still has its vote, although others stay. Absent before 0.8.0. */
+  readonly handoverProblem?: string | undefined;
 }
 
 /** Returns the peer address of the instance with this client URL. */
@@ -300,7 +306,13 @@ export function isReport(fields: Fields): fields is Fields & Report {
 }
 
 export function isMembershipAnswer(fields: Fields): fields is Fields & MembershipAnswer {
-  return JOIN_STATUSES.some((known) => known === fields['seat']) && hasProgress(fields);
+  const { seat, staying = [] } = fields;
+  return (
+    JOIN_STATUSES.some((known) => known === seat) &&
+    Array.isArray(staying) &&
+    staying.every(isText) &&
+    hasProgress(fields)
+  );
 }
 
 export function isRegistration(fields: Fields): fields is Fields & Registration {

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import type { LockClient, NodeStatus, Transport } from '@lockd/client';
 import { EMBEDDING, type Embedding } from '@lockd/client/node';
-import { thrownText } from '@lockd/client/protocol';
+import { thrownText, warnOnce } from '@lockd/client/protocol';
 import { formatHostPort, isLoopback, PEER_PORT_OFFSET } from '../../../config/addresses.ts';
 import { ConfigurationError } from '../../../config/config.ts';
 import { DEFAULTS } from '../../../config/settings.ts';
@@ -26,6 +26,7 @@ import {
 } from '../../discovery/locate.ts';
 import type { Registration } from '../../discovery/protocol.ts';
 import { isDeniedByPermissionModel } from '../../thread-bridge/permission-model.ts';
+import { isEphemeral } from '../container.ts';
 import { isDirectoryLocked } from '../host-election.ts';
 import type { InstanceSettings } from '../options.ts';
 import type { Instance, InstanceStatus } from '../shared-instance.ts';
@@ -34,6 +35,7 @@ import type { Election, HostedInstance, Machine } from './machine.ts';
 import {
   awaitsHandover,
   currentReport,
+  handoverProblemOf,
   initialState,
   isLeaving,
   isReadyToExit,
@@ -60,6 +62,8 @@ const RESPONSE_MS = 2000;
 /** After `init`, wait at most this long for this machine's instance to find the new cluster. */
 const FIND_CLUSTER_MS = 10_000;
 const POLL_MS = 20;
+/** A shorter `handover` leaves the leader no time to wait for other leavers. */
+const HURRIED_BELOW_MS = 2000;
 
 /**
  * Implements every `peers` mode except `'this-machine'`. One process per machine hosts the embedded instance in a
@@ -80,6 +84,8 @@ export class Clustered implements Instance {
   #control: ControlConnection | undefined;
   /** The argument of the latest request to leave. */
   #mayLeave: (() => boolean) | undefined;
+  #isHurried = false;
+  #hasWarnedOfHandover = false;
 
   private constructor(settings: InstanceSettings, peers: ClusterPeers, machine: Machine) {
     this.#settings = settings;
@@ -98,9 +104,20 @@ export class Clustered implements Instance {
     const instance = new Clustered(settings, peers, machine);
     const error = (await machine.keptAlive(instance.#check())) ?? instance.#otherDirectoryError();
     const isLocalFault = error instanceof NodeStartError && !isDirectoryLocked(error);
-    if (!(isLocalFault || error instanceof ConfigurationError || isDeniedByPermissionModel(error))) return instance;
-    await instance.stop();
-    throw error as Error;
+    if (isLocalFault || error instanceof ConfigurationError || isDeniedByPermissionModel(error)) {
+      await instance.stop();
+      throw error as Error;
+    }
+    for (const warning of instance.#volumeWarnings()) warnOnce('LOCKD_NO_VOLUME', warning);
+    return instance;
+  }
+
+  #volumeWarnings(): string[] {
+    const { dataDir, isDataDirGiven, node } = this.#settings;
+    if (node.minVoters !== 3 || !isEphemeral(this.#machine.mount)) return [];
+    return [
+      `\`minVoters: 3\` relies on disks that outlast a restart, but ${dataDir} is not on a persistent volume, and ends with this container. A restart or a deploy can lose the quorum and all records. Mount a volume of its own in each instance, and set ${isDataDirGiven ? '`dataDir`' : 'XDG_STATE_HOME'} to its path. Without volumes, omit \`minVoters\``,
+    ];
   }
 
   /**
@@ -134,7 +151,7 @@ export class Clustered implements Instance {
       state: report === undefined || (report.state === 'ready' && problem !== undefined) ? 'pending' : report.state,
       reason: problem ?? null,
       // Merge in the leader's warnings, because only the leader knows of some risks, such as a dead voter.
-      warnings: [...new Set([...(report?.warnings ?? []), ...instanceWarnings(node)])],
+      warnings: [...new Set([...(report?.warnings ?? []), ...instanceWarnings(node), ...this.#volumeWarnings()])],
       clusterId: report?.cluster?.id ?? null,
       isHost: this.#election.server !== undefined,
       dataDir: this.#settings.dataDir,
@@ -233,19 +250,20 @@ export class Clustered implements Instance {
   // Leaving ----------------------------------------------------------------------------------------------------------
 
   requestLeave(handoverMs: number, mayLeave: () => boolean): Promise<void> {
-    this.#askToLeave(mayLeave);
+    this.#askToLeave(handoverMs, mayLeave);
     return this.#machine.keptAlive(this.#untilHandedOver(() => handoverMs));
   }
 
   cancelLeave(): void {
     if (this.#state.phase === 'staying') return;
     this.#apply({ type: 'leave-cancelled' });
+    this.#hasWarnedOfHandover = false;
     void this.#announce();
   }
 
   leave(handoverMs: number): void {
     this.#apply({ type: 'closing', handoverMs });
-    this.#askToLeave(() => true);
+    this.#askToLeave(handoverMs, () => true);
   }
 
   async stop(): Promise<void> {
@@ -257,7 +275,8 @@ export class Clustered implements Instance {
     await this.#stopHosting('the hosting process has closed its last client');
   }
 
-  #askToLeave(mayLeave: () => boolean): void {
+  #askToLeave(handoverMs: number, mayLeave: () => boolean): void {
+    this.#isHurried = handoverMs < HURRIED_BELOW_MS;
     this.#mayLeave = mayLeave;
     this.#apply({ type: 'leave-requested' });
     void this.#announce();
@@ -275,6 +294,19 @@ export class Clustered implements Instance {
       if (isWaiting()) await paused;
     }
     this.#apply({ type: 'wait-ended' });
+    if (timeoutMs() > 0) await this.#warnOfFailedHandover();
+  }
+
+  async #warnOfFailedHandover(): Promise<void> {
+    const problem = handoverProblemOf(this.#state);
+    if (problem === undefined || this.#hasWarnedOfHandover) return;
+    this.#hasWarnedOfHandover = true;
+    this.#machine.warn(
+      'LOCKD_HANDOVER_FAILED',
+      `this instance has not handed its vote over, because ${problem}. If a quorum of the voters stops like this, grants stop, and all records can be lost with their disks. Keep ${this.#settings.dataDir}, and run \`lockd status\`. If it finds no leader, start this instance again with that directory, or follow its advice. To prevent this, raise \`handover\` and the grace period, or stop fewer instances at a time`,
+    );
+    // The caller may exit at once, and Node.js prints warnings asynchronously.
+    await sleep(this.#machine.clock, 0);
   }
 
   /** Like `#check`, but without fetching a report, which may time out on an overloaded machine. Never rejects. */
@@ -286,13 +318,14 @@ export class Clustered implements Instance {
   /** Tells the instance whether this process is leaving. Rejects if the instance does not respond. */
   async #register(): Promise<void> {
     const wasLeaving = this.#decideToLeave();
-    const registration = await (this.#election.server?.register(wasLeaving) ?? this.#registerAsGuest(wasLeaving));
+    const registration = await (this.#election.server?.register(wasLeaving, this.#isHurried) ??
+      this.#registerAsGuest(wasLeaving));
     this.#apply({ type: 'registered', registration, wasLeaving });
   }
 
   async #registerAsGuest(wasLeaving: boolean): Promise<Registration | undefined> {
     // Read the directory ID only after the instance has responded, because each new host rewrites it before it listens.
-    const args = { directoryId: this.#machine.readDirectoryId(), isLeaving: wasLeaving };
+    const args = { directoryId: this.#machine.readDirectoryId(), isLeaving: wasLeaving, isHurried: this.#isHurried };
     const answer = await this.#control?.request('process', args);
     return answer?.ok === true ? answer : undefined;
   }

@@ -1,6 +1,7 @@
 /** What `Clustered` needs from its process and machine. The simulator has the other implementation. */
 import { type Connection, type ConnectionHandler, type Transport, webSocketTransport } from '@lockd/client';
 import { DIRECT, secretTls, withSecureContext } from '@lockd/client/node';
+import { type WarningCode, warn } from '@lockd/client/protocol';
 import { type Clock, keptAlive, realClock } from '../../../support/clock.ts';
 import type { Dialer } from '../../discovery/control-connection.ts';
 import { dialControl } from '../../discovery/dial.ts';
@@ -11,6 +12,7 @@ import { loadOwnAddon } from '../../thread-bridge/installation.ts';
 import { openPort } from '../../thread-bridge/local-transport.ts';
 import { ServerThread, type ServerThreadOptions } from '../../thread-bridge/server-thread.ts';
 import type { InstanceConfiguration } from '../../worker-thread/member/instance-server.ts';
+import { containerMountOf, type Mount } from '../container.ts';
 import { HostElection } from '../host-election.ts';
 import type { InstanceSettings } from '../options.ts';
 import { startMarker } from '../start-marker.ts';
@@ -25,7 +27,7 @@ export interface HostedInstance {
   /** Connects a client without a socket. Returns undefined if the thread has ended. */
   connect(handler: ConnectionHandler): Connection | undefined;
   report(): Promise<Report>;
-  register(isLeaving: boolean): Promise<Registration>;
+  register(isLeaving: boolean, isHurried: boolean): Promise<Registration>;
   /** Blocks this thread. Returns undefined if the instance does not respond in time. */
   isLastOfVoter(): boolean | undefined;
   /** May be called repeatedly. */
@@ -46,6 +48,9 @@ export interface Machine extends Dialer {
   readDirectoryId(): string;
   readonly keptAlive: typeof keptAlive;
   readonly warnAtExit: typeof warnAtExit;
+  warn(code: WarningCode, message: string): void;
+  /** The mount of the data directory. Undefined outside a container. */
+  readonly mount?: Mount | undefined;
 }
 
 /** Throws a `ConfigurationError` for `'kubernetes:…'` outside a pod. */
@@ -70,7 +75,7 @@ export function realMachine(settings: InstanceSettings): Machine {
           return end && openPort(end, handler);
         },
         report: () => thread.call('report'),
-        register: (isLeaving) => thread.call('registerHost', isLeaving),
+        register: (isLeaving, isHurried) => thread.call('registerHost', isLeaving, isHurried),
         isLastOfVoter: () => thread.checkSync('isLastOfVoter', EXIT_CHECK_MS),
         stop: (reason) => thread.stop(reason),
       };
@@ -78,5 +83,7 @@ export function realMachine(settings: InstanceSettings): Machine {
     readDirectoryId: () => readDirectoryId(dataDir),
     keptAlive,
     warnAtExit,
+    warn: (code, message) => warn(code, message, { clock: realClock, subject: dataDir }),
+    mount: containerMountOf(dataDir),
   };
 }

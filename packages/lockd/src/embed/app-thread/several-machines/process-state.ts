@@ -146,6 +146,14 @@ export function awaitsHandover(state: ProcessState, calledMs: number, timeoutMs:
   return phase === 'leaving' && registration?.isKept !== true && nowMs < Math.min(calledMs, sinceMs) + timeoutMs;
 }
 
+/** Returns why the instance has not handed its vote over. Undefined if it has, or need not. */
+export function handoverProblemOf({ phase, registration, report }: ProcessState): string | undefined {
+  if (phase !== 'leaving') return undefined;
+  if (registration?.phase !== 'staying') return registration?.handoverProblem;
+  const isNeeded = report !== undefined && isVoter(report) && registration.processes === 1;
+  return isNeeded && report.members.length > 1 ? 'its thread has not responded' : undefined;
+}
+
 /** Whether the process has asked to leave and has waited for the handover, as it should before it exits. */
 export function isReadyToExit(state: ProcessState): boolean {
   return isLeaving(state) && state.hasWaited;

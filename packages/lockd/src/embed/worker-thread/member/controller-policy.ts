@@ -5,7 +5,7 @@
 import type { JoinStatus } from '../../../cluster/autopilot-policy.ts';
 import type { Commit, Unreachable } from '../../discovery/control-connection.ts';
 import type { AnswerTo, Refusal } from '../../discovery/control-table.ts';
-import { conclude, type DiscoveryResult } from '../../discovery/discovery-result.ts';
+import { conclude, type DiscoveryResult, shortList } from '../../discovery/discovery-result.ts';
 import type { ProbePlan, ProbeResults } from '../../discovery/prober.ts';
 import {
   addressOf,
@@ -62,7 +62,7 @@ const MAX_CALLERS = 4;
  */
 const PROBES = {
   search: { intervalMs: 500, sampleSize: 64 },
-  failover: { intervalMs: 500, sampleSize: 8 },
+  failover: { intervalMs: 100, sampleSize: undefined },
   watch: { intervalMs: 10_000, sampleSize: 8 },
   recheck: { intervalMs: 1000, sampleSize: undefined },
   quiet: { intervalMs: 1000, sampleSize: 0 },
@@ -73,6 +73,9 @@ const PROBES = {
  * so a burst of TLS handshakes would delay commits.
  */
 const QUERY_SPACING_MS = 40;
+
+/** During a failover, an instance waits this long for one member's report before it also asks the next. */
+const HEDGE_MS = 400;
 
 export type ProbeKind = keyof typeof PROBES;
 
@@ -125,6 +128,10 @@ export interface InstanceState {
   readonly contact: (MembershipAnswer & Target & { readonly atMs: number; readonly sinceMs: number }) | undefined;
   /** Whether a leader has reached this instance's peer port. */
   readonly isReached: boolean;
+  /** Whether an answer of a leader has ever made the instance ready. */
+  readonly wasReady: boolean;
+  /** The members that have asked to leave since this instance did. A new leader does not know those that have exited. */
+  readonly leavers: readonly string[];
   /**
    * When this instance last had a leader. It lags while the controller rests, so durations come from `leaderlessMs`.
    */
@@ -146,6 +153,10 @@ export interface LocalView {
   readonly record: MemberRecord | undefined;
   readonly isRunning: boolean;
   readonly isVoter: boolean;
+  /** Whether the node has applied its own removal. */
+  readonly isRemoved: boolean;
+  /** The learners in the node's configuration, and the voters that it is adding. */
+  readonly successors: readonly string[];
   /** Whether the node is in contact with a leader. */
   readonly hasLeader: boolean;
   /** Client URL of the leader, if the node knows it. */
@@ -183,6 +194,8 @@ export function initialState(nowMs: number): InstanceState {
     target: undefined,
     contact: undefined,
     isReached: false,
+    wasReady: false,
+    leavers: [],
     ledMs: nowMs,
     wasLed: false,
     missingSinceMs: undefined,
@@ -244,7 +257,7 @@ export function expectsNode(state: InstanceState, view: LocalView): boolean {
 /** Returns the state after a request to leave, or after that request was withdrawn. */
 export function withLeaving(state: InstanceState, view: LocalView, isLeaving: boolean): InstanceState {
   if (state.phase === 'stopped' || isLeaving === (state.phase !== 'staying')) return state;
-  if (!isLeaving) return { ...state, phase: 'staying' };
+  if (!isLeaving) return { ...state, phase: 'staying', leavers: [] };
   const mayBeMember = view.record !== undefined || joinStatusOf(state, view) !== undefined;
   return { ...state, phase: mayBeMember ? 'leaving' : 'left' };
 }
@@ -255,13 +268,59 @@ export function withLeaving(state: InstanceState, view: LocalView, isLeaving: bo
  */
 export function isKept(state: InstanceState, view: LocalView, minVoters: number | undefined): boolean {
   if (state.phase === 'staying' || state.phase === 'left') return false;
-  return state.contact?.isKept === true || (minVoters === 3 && leaderlessMs(state, view) >= TIMING.leaderlessLeaveMs);
+  if (state.contact?.isKept === true) return true;
+  // On overloaded machines, an election can take longer. It is worth the wait if a member could take the vote.
+  const hasSuccessor = view.peers.some(
+    ({ name, isConnected }) => isConnected && view.successors.includes(name) && !state.leavers.includes(name),
+  );
+  return minVoters === 3 && leaderlessMs(state, view) >= TIMING.leaderlessLeaveMs && !(view.isVoter && hasSuccessor);
+}
+
+/**
+ * Returns why a leaving voter still has its vote. Returns undefined if no handover is due: all instances are stopping,
+ * or the voter keeps its vote because of `minVoters`.
+ */
+export function handoverProblem(
+  state: InstanceState,
+  view: LocalView,
+  minVoters: number | undefined,
+): string | undefined {
+  const { phase, contact, leavers } = state;
+  if (phase !== 'leaving' || !view.isVoter) return undefined;
+  const peers = view.peers.map(({ name }) => name);
+  // A leader before 0.8.0 does not list who stays, but it removes the learners that leave.
+  const listed = contact?.staying ?? (contact?.seat === 'waiting' ? view.successors : peers);
+  const staying = listed.filter((name) => !leavers.includes(name));
+  const isVoter = (name: string): boolean => peers.includes(name) && !view.successors.includes(name);
+  const keepsVoters = (minVoters === 3 || contact?.isKept === true) && peers.some(isVoter);
+  const candidates = keepsVoters ? staying.filter((name) => !isVoter(name)) : staying;
+  const isQuorumStaying = staying.filter(isVoter).length >= 2;
+  if (candidates.length === 0 || (contact?.isKept === true && isQuorumStaying)) return undefined;
+  if (!view.hasLeader) return 'it reaches no leader';
+  if (freshContact(state, view)?.seat !== 'waiting') return `the leader has not answered${state.askFailure ?? ''}`;
+  return `the instances that stay (${shortList(candidates)}) are slow, unreachable or still copying the log`;
+}
+
+/**
+ * Returns the state in which a learner that has just lost its seat to a newer instance counts as a spare instance. It
+ * then stays ready until the leader has confirmed that.
+ */
+export function withDisplacement(state: InstanceState, { isRemoved, nowMs }: LocalView): InstanceState {
+  const { contact, target } = state;
+  if (!isRemoved || contact?.seat !== 'caught-up') return state;
+  return { ...state, contact: { ...contact, ...target, seat: 'full', atMs: nowMs } };
+}
+
+/** Returns the state after the leader has closed the control connection. Dialing it again would mostly be in vain. */
+export function afterLeaderLost(state: InstanceState, view: LocalView): InstanceState {
+  if (state.target === undefined || view.isRunning || joinStatusOf(state, view) !== 'full') return state;
+  return afterRefusal(state, state.target, { message: 'it has closed the connection' }).state;
 }
 
 /** Returns the instance's state, updated from its node's status. No change of the data directory may be in progress. */
 export function observe(state: InstanceState, view: LocalView): InstanceState {
   const { nowMs, record, isRunning, hasLeader, leaderUrl: leader, peers } = view;
-  const { phase, contact, discovery } = state;
+  const { phase, contact, discovery } = withDisplacement(state, view);
   const isAnyMissing = discovery.unreachable.length > 0 || peers.some((peer) => !peer.isConnected);
   const hasLeft = !isRunning && joinStatusOf(state, view) !== 'waiting';
   return {
@@ -296,15 +355,17 @@ function restMs({ askFailure, missingSinceMs, discovery }: InstanceState, { nowM
   return Math.max(TIMING.checkMs, discovery.sampledMs + PROBES.watch.intervalMs - nowMs);
 }
 
-function dueProbe(state: InstanceState, { nowMs, isRunning, isVoter }: LocalView): ProbeKind | undefined {
+function dueProbe(state: InstanceState, { nowMs, isRunning, isVoter, hasLeader }: LocalView): ProbeKind | undefined {
   const { target, askFailure, contact, ledMs, missingSinceMs = nowMs, discovery } = state;
   const ifDue = (kind: ProbeKind, sinceMs = discovery.atMs): ProbeKind | undefined =>
     discovery.isUrgent || nowMs - sinceMs >= PROBES[kind].intervalMs ? kind : undefined;
-  if (target === undefined || askFailure !== undefined) {
+  if (target === undefined || (askFailure !== undefined && !hasLeader)) {
     const searchedMs = nowMs - Math.max(ledMs, discovery.releasedMs);
     // A silent address must not stretch the interval at which the voters are asked.
     if (!isVoter && backsOff(discovery.leads.discovered.length, searchedMs)) return ifDue('quiet', discovery.startedMs);
-    return ifDue(contact !== undefined && nowMs - ledMs < TIMING.contactMs ? 'failover' : 'search');
+    const isRecent = contact !== undefined && nowMs - ledMs < TIMING.contactMs && !hasLeader;
+    const areMembersGone = discovery.startedMs > ledMs && discovery.atMs > ledMs && !discovery.reports.some(runsNode);
+    return isRecent && !areMembersGone ? ifDue('failover') : ifDue('search', discovery.sampledMs);
   }
   if (isRunning && nowMs - discovery.sampledMs >= PROBES.watch.intervalMs) return 'watch';
   const needsRecheck = discovery.suspects.length > 0 || nowMs - missingSinceMs >= TIMING.missingMs;
@@ -318,14 +379,17 @@ export function probePlan(kind: ProbeKind, state: InstanceState, view: LocalView
   const members = own.members.flatMap(({ client }) => client ?? []);
   const hasSearchFailed = discovery.leads.probes > 0 && discovery.result.type !== 'leader';
   const hints = [...discovery.suspects, ...(hasSearchFailed ? callersOf(state, view) : [])];
-  if (kind === 'quiet')
-    return {
-      ...quietPlan(discovery.leads, hints),
-      skipped: [own.client],
-      isEnough: ({ cluster, leader }) => leader !== null && cluster?.id === (own.cluster ?? cluster)?.id,
-    };
-  const readsCommits = view.record !== undefined && !view.isRunning;
-  if (!view.hasLeader) return { known: [...members, ...hints], skipped: [own.client], sampleSize, readsCommits };
+  const namesLeader = ({ cluster, leader }: Report): boolean =>
+    leader !== null && cluster?.id === (own.cluster ?? cluster)?.id;
+  if (kind === 'quiet') return { ...quietPlan(discovery.leads, hints), skipped: [own.client], isEnough: namesLeader };
+  if (kind === 'failover') return failoverPlan(state, own);
+  if (!view.hasLeader) {
+    const readsCommits = view.record !== undefined && !view.isRunning;
+    const plan = { known: [...members, ...hints], skipped: [own.client], sampleSize, readsCommits };
+    // A new instance needs all reports to choose its cluster, and a member to detect a split brain.
+    const isSpare = view.record === undefined && state.contact !== undefined;
+    return isSpare ? { ...plan, isEnough: (report) => runsNode(report) && namesLeader(report) } : plan;
+  }
   // Skip only connected members. Another cluster may be running at the address of a disconnected member.
   const connected = view.peers.flatMap(({ client, isConnected }) => (isConnected && client !== null ? client : []));
   const lost = own.cluster?.origin?.missingVoters.map(({ client }) => client) ?? [];
@@ -333,6 +397,29 @@ export function probePlan(kind: ProbeKind, state: InstanceState, view: LocalView
   const more = kind === 'recheck' ? silent.slice(0, PROBES.watch.sampleSize) : lost;
   const known = [...members, ...discovery.suspects, ...more];
   return { known, skipped: [own.client, ...connected], sampleSize, spacingMs: QUERY_SPACING_MS };
+}
+
+/**
+ * Every instance loses the leader at the same moment, so each asks only one member, and keeps asking that one. Voters
+ * come first, because the connection may then lead to the next leader.
+ */
+function failoverPlan({ contact, discovery }: InstanceState, own: Report): ProbePlan {
+  const rank = ({ client, role }: Report['members'][number]): number => {
+    if (client === contact?.leader || discovery.unreachable.some((failure) => failure.client === client)) return 2;
+    return role === 'voter' ? 0 : 1;
+  };
+  return {
+    known: own.members.toSorted((one, other) => rank(one) - rank(other)).flatMap(({ client }) => client ?? []),
+    skipped: [own.client],
+    sampleSize: PROBES.failover.sampleSize,
+    spacingMs: HEDGE_MS,
+    isHedged: true,
+    isEnough: (report) => runsNode(report) && report.cluster?.id === own.cluster?.id,
+  };
+}
+
+function runsNode({ name, log }: Report): boolean {
+  return name !== null && log !== null;
 }
 
 /**
@@ -410,6 +497,7 @@ export function afterAnswer(
   if (!answer.ok) return afterRefusal(state, target, answer);
 
   const { nowMs: atMs } = view;
+  const isDisplaced = op === 'join' && view.isRemoved && joinStatusOf(state, view) === 'full';
   const { seat } = answer;
   const sinceMs = contact?.seat === seat && joinStatusOf(state, view) !== undefined ? contact.sinceMs : atMs;
   const isClient = seat === 'full' || seat === 'unsupported-level' || (op === 'leave' && phase !== 'leaving');
@@ -418,10 +506,12 @@ export function afterAnswer(
   return {
     state: {
       ...state,
-      contact: { ...answer, ...target, atMs, sinceMs },
+      contact: { ...answer, ...target, seat: isDisplaced ? 'full' : seat, atMs, sinceMs },
       target,
       joined: target.cluster,
       isReached: state.isReached || answer.isReached === true,
+      wasReady: state.wasReady || seat === 'caught-up' || (seat === 'full' && answer.awaitsCopies !== true),
+      leavers: leaversAfter(state.leavers, answer),
       ledMs: atMs,
       askFailure: undefined,
       storeFailure: seat === 'caught-up' ? undefined : storeFailure,
@@ -431,7 +521,15 @@ export function afterAnswer(
   };
 }
 
-function afterRefusal(state: InstanceState, target: Target, { leader, message }: Refusal): AnswerOutcome {
+function leaversAfter(known: readonly string[], { members, staying }: MembershipAnswer): string[] {
+  return members.map(({ name }) => name).filter((name) => known.includes(name) || staying?.includes(name) === false);
+}
+
+function afterRefusal(
+  state: InstanceState,
+  target: Target,
+  { leader, message }: Pick<Refusal, 'leader' | 'message'>,
+): AnswerOutcome {
   if (typeof leader === 'string' && leader !== target.leader)
     return { state: { ...state, target: { ...target, leader } }, delayMs: TIMING.minRepeatMs };
   return {
@@ -503,7 +601,7 @@ export function afterProbe(
       noClusterMs: continues ? previous.noClusterMs + passedMs : 0,
       listedMs: continues ? previous.listedMs + (isListed ? passedMs : 0) : 0,
       atMs,
-      sampledMs: kind === 'recheck' ? previous.sampledMs : atMs,
+      sampledMs: PROBES[kind].sampleSize === undefined ? previous.sampledMs : atMs,
       suspects: suspectsAmong(own, reports).slice(0, PROBES.watch.sampleSize),
     },
   };

@@ -1,5 +1,5 @@
 import { type AdminAnswer, codecFor, type NodeStatus, SUBPROTOCOL_JSON } from '@lockd/client/protocol';
-import { isVoter, nodeId } from '@lockd/raft';
+import { isVoter, NO_MEMBERS, nodeId } from '@lockd/raft';
 import { refused } from '../../../cluster/admin-operation.ts';
 import type { MembershipRequest } from '../../../cluster/embedded-members.ts';
 import { clientUrlProblem } from '../../../config/addresses.ts';
@@ -41,12 +41,14 @@ import {
   afterAnswer,
   afterFork,
   afterInit,
+  afterLeaderLost,
   afterProbe,
   callersOf,
   clusterOf,
   type DirectoryChange,
   expectsNode,
   freshContact,
+  handoverProblem,
   type InstanceState,
   initialState,
   isKept,
@@ -60,6 +62,7 @@ import {
   probePlan,
   TIMING,
   withCaller,
+  withDisplacement,
   withLeaving,
   withProbeStarted,
   withUrgentProbe,
@@ -142,6 +145,7 @@ export class Controller {
   #probing: Promise<void> | undefined;
   /** The last argument of `setLeaving`. */
   #isAskedToLeave = false;
+  #isHurried = false;
   #isAddressProven = false;
   #retirement: Verdict | undefined;
 
@@ -181,7 +185,9 @@ export class Controller {
       discover,
       accepts: (report) => environment.platform?.accepts(report) ?? true,
       onLost: (client) => {
-        if (client === this.#state.target?.leader) this.#pause.wake();
+        if (client !== this.#state.target?.leader) return;
+        this.#state = afterLeaderLost(this.#state, this.#view());
+        this.#pause.wake();
       },
     });
     this.#init = new InitHandler({
@@ -260,7 +266,18 @@ export class Controller {
     if (state === this.#state) return;
     this.#state = state;
     if (isLeaving) this.#init.abort();
+    else this.#isHurried = false;
     this.#pause.wake();
+  }
+
+  /** Asks the leader to move the vote of this leaving instance without waiting for other leavers. */
+  hurry(): void {
+    this.#isHurried = this.#state.phase === 'leaving';
+  }
+
+  /** Why this leaving instance still has its vote, although other instances stay. */
+  get handoverProblem(): string | undefined {
+    return handoverProblem(this.#state, this.#view(), this.#environment.node.minVoters);
   }
 
   /** Whether the instance was asked to leave, and is no longer a member. */
@@ -288,6 +305,7 @@ export class Controller {
    */
   async retire(reason: string, handoverMs: number): Promise<void> {
     this.#retirement = { cause: 'deleted', reason };
+    this.hurry();
     if (this.#view().peers.length > 0) await this.#untilLeft(handoverMs);
     if (this.#state.phase !== 'stopped') await this.#yield(this.#retirement);
   }
@@ -350,7 +368,8 @@ export class Controller {
   #ownReport(): Report {
     const { client, clusterLevel = LATEST_LEVEL, store, initCommand, hasFixedPeers } = this.#environment;
     const { record, outage, remembered, diskShortage } = this.#member;
-    const [state, view] = [this.#state, this.#view()];
+    const view = this.#view();
+    const state = withDisplacement(this.#state, view);
     const { phase, contact, discovery } = state;
     const node = this.service?.status();
     const cluster = clusterOf(state, view);
@@ -364,6 +383,7 @@ export class Controller {
       listedMs: hasFixedPeers === true ? discovery.noClusterMs : discovery.listedMs,
       phase,
       joinStatus: joinStatusOf(state, view),
+      awaitsCopies: !state.wasReady,
       leaderlessMs: cluster === undefined ? Number.POSITIVE_INFINITY : outageMs,
       askFailure: state.askFailure,
       storeFailure: state.storeFailure?.reason,
@@ -443,11 +463,15 @@ export class Controller {
 
   #view(): LocalView {
     const { record, service, hasLeader } = this.#member;
+    const configuration = service?.driver.status().configuration ?? NO_MEMBERS;
+    const { voters, outgoing, learners } = configuration;
     return {
       nowMs: this.#clock.nowMs(),
       record,
       isRunning: service !== undefined,
-      isVoter: service !== undefined && isVoter(service.driver.status().configuration, nodeId(service.name)),
+      isVoter: service !== undefined && isVoter(configuration, nodeId(service.name)),
+      isRemoved: service?.driver.condition() === 'removed',
+      successors: [...learners, ...voters.filter((name) => outgoing.length > 0 && !outgoing.includes(name))],
       hasLeader,
       leaderUrl: hasLeader ? service?.leaderUrl : undefined,
       peers: service?.peers() ?? [],
@@ -493,6 +517,8 @@ export class Controller {
       level,
       failureDomain: node.failureDomain,
       isReached: this.#state.isReached,
+      startedMs: this.#member.startedMs,
+      isHurried: this.#isHurried,
       name: before?.name ?? this.#nextName,
       directory: before?.directory,
       lastIndex: before?.lastIndex,
@@ -566,7 +592,7 @@ export class Controller {
       const found = probe.reports.filter(({ cluster }) => cluster?.id === member.record?.cluster.id);
       member.onDiscovered(found.filter(({ name }) => !connected.some((peer) => peer.name === name)));
     }
-    if (result.type === 'leader') this.#pause.wake();
+    if (result.type === 'leader' || kind === 'failover') this.#pause.wake();
     else this.#pause.shorten();
   }
 
@@ -687,8 +713,19 @@ export class Controller {
     if (service === undefined || seat === undefined)
       return refused('not-leader', 'it is not the leader', { leader: view.leaderUrl });
     const { term, lastIndex: index } = service.driver.status();
-    const keepsVote = op === 'leave' && service.seats?.isKept(request.name) === true;
-    return { ok: true, seat, term, members: service.members(), index, isKept: keepsVote || undefined, ...check };
+    const { seats } = service;
+    const isLeaver = op === 'leave' && seat === 'waiting';
+    return {
+      ok: true,
+      seat,
+      term,
+      members: service.members(),
+      index,
+      isKept: (isLeaver && seats?.isKept(request.name)) || undefined,
+      staying: isLeaver ? seats?.staying() : undefined,
+      awaitsCopies: (seat === 'full' && seats?.awaitsCopies(request)) || undefined,
+      ...check,
+    };
   }
 
   #checkPort({ client, peer }: MembershipRequest): PortCheck {
@@ -702,7 +739,7 @@ function unsupported(op: string): Refusal {
 }
 
 function membershipRequestIn(args: Received<'join' | 'leave'>): MembershipRequest | undefined {
-  const { name, client, level, directory, failureDomain, lastIndex = 0 } = args;
+  const { name, client, level, directory, failureDomain, startedMs, lastIndex = 0 } = args;
   if (typeof name !== 'string' || !isNodeName(name) || !isCount(level) || !isCount(lastIndex)) return undefined;
   if (typeof client !== 'string' || clientUrlProblem(client) !== undefined) return undefined;
   return {
@@ -713,6 +750,8 @@ function membershipRequestIn(args: Received<'join' | 'leave'>): MembershipReques
     directory: typeof directory === 'string' ? directory : undefined,
     lastIndex,
     failureDomain: isFailureDomain(failureDomain) ? failureDomain : undefined,
+    startedMs: typeof startedMs === 'number' ? startedMs : undefined,
+    isHurried: args.isHurried === true,
   };
 }
 

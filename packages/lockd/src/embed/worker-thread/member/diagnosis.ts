@@ -34,6 +34,8 @@ export interface Situation {
   readonly phase: InstanceState['phase'];
   /** The leader's answer to the last request. Undefined if the instance is not in contact with a leader. */
   readonly joinStatus: JoinStatus | undefined;
+  /** Whether an instance that is not needed as a member waits for the newest instances to catch up. */
+  readonly awaitsCopies?: boolean | undefined;
   readonly result: DiscoveryResult;
   /**
    * For how long queries to the other instances have found no cluster, excluding the time in which discovery failed.
@@ -74,6 +76,8 @@ export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'>
     return pending(
       `the disk is too full for a node: ${diskShortage}. Free some space, or put \`dataDir\` on a larger volume`,
     );
+  if (joinStatus === 'full' && situation.awaitsCopies === true)
+    return pending('the three newest instances have not copied the log yet. If this lasts, check their status');
   if (joinStatus === 'caught-up' || joinStatus === 'full') return { state: 'ready', reason: null };
   if (joinStatus !== undefined && portProblem !== undefined)
     return pending(

@@ -51,7 +51,7 @@ export interface InstanceServer {
   acceptLocal(socket: FrameSocket): void;
   report(): Report;
   /** Records whether the process that hosts the instance is leaving, and returns whether the instance is. */
-  registerHost(isLeaving: boolean): Registration;
+  registerHost(isLeaving: boolean, isHurried?: boolean): Registration;
   /** Whether the instance is a voter, and no other process on this machine could keep it running if this one exits. */
   isLastOfVoter(): boolean;
   stop(): Promise<void>;
@@ -119,7 +119,7 @@ export async function startInstanceServer(
     return {
       acceptLocal: (socket) => controller.acceptClient(socket, SUBPROTOCOL_MSGPACK),
       report: () => controller.report(),
-      registerHost: (isLeaving) => processes.registerHost(isLeaving),
+      registerHost: (isLeaving, isHurried) => processes.registerHost(isLeaving, isHurried),
       isLastOfVoter: () => processes.count === 1 && isVoter(controller.report()),
       stop: () => controller.stop().then(close),
     };

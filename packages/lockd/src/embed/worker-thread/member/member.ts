@@ -114,8 +114,9 @@ export interface Outage {
 
 /** Manages the data directory and the Raft node of one embedded instance. Changes to them run one after another. */
 export class Member {
+  /** When the instance started, in Unix milliseconds. */
+  readonly startedMs: number;
   readonly #environment: MemberEnvironment;
-  readonly #startedMs: number;
   readonly #left: LeftLog | undefined;
   #record: MemberRecord | undefined;
   #remembered: ClusterRecord | undefined;
@@ -135,7 +136,7 @@ export class Member {
     this.#environment = environment;
     this.#remembered = remembered;
     this.#record = record;
-    this.#startedMs = environment.node.clock.wallMs();
+    this.startedMs = environment.node.clock.wallMs();
     const { store, node, ignoresLeftLog = false } = environment;
     this.#left = ignoresLeftLog ? undefined : store.left && new LeftLog(store.left, node);
   }
@@ -459,13 +460,13 @@ export class Member {
       { name, dataDir: store.path, initialCluster: new Map(), clusterLevel, snapshotMinBytes: SNAPSHOT_MIN_BYTES },
       {
         ...node,
-        tuning: { ...SHORT_LOG, ...node.tuning },
+        tuning: { ...SHORT_LOG, raft: { batchesForLearners: true }, ...node.tuning },
         storage: this.#openLog(onRecovered),
         historyStore: store.openHistory?.(),
         isEmbedded: true,
         hasSeats: true,
         // The autopilot prefers older members as voters, and uses this value as the member's start time.
-        upgradedSince: async () => this.#startedMs,
+        upgradedSince: async () => this.startedMs,
         // `maintain` detects a failed node, so no callback is needed.
         onFatal: () => {},
       },

@@ -1,6 +1,6 @@
 import type { ConnectionHandler, LockClient, Transport } from '@lockd/client';
 import { EMBEDDING } from '@lockd/client/node';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ConfigurationError } from '../../../../src/config/config.ts';
 import { type EmbedOptions, parseOptions } from '../../../../src/embed/app-thread/options.ts';
 import { Clustered } from '../../../../src/embed/app-thread/several-machines/clustered.ts';
@@ -28,6 +28,8 @@ class FakeMachine implements Machine {
   readonly clock = this.world.clock;
   readonly dial = this.world.dial;
   pod: Machine['pod'];
+  mount: Machine['mount'];
+  readonly warn = vi.fn<Machine['warn']>();
   names: Record<string, string> = { vm1: OWN, vm2: REMOTE };
   directoryId = 'id';
   report: Report = READY;
@@ -482,4 +484,44 @@ describe('the warning at exit', () => {
       expect(machine.isVoteAbandoned?.()).toBe(isDue);
     },
   );
+});
+
+test.each([
+  [4000, 'it reaches no leader', 1],
+  [4000, undefined, 0],
+  [0, 'it reaches no leader', 0],
+])(
+  'leave() and close() with a handover of %i ms and the problem "%s" warn %i times',
+  async (handoverMs, handoverProblem, count) => {
+    const machine = new FakeMachine();
+    machine.registration = { phase: 'leaving', processes: 1, handoverProblem };
+    const instance = await machine.embed();
+    void instance.requestLeave(handoverMs, () => true);
+    instance.leave(handoverMs);
+    expect(await machine.endsWithin(6000, instance.stop())).toBe(true);
+    const warning = [
+      'LOCKD_HANDOVER_FAILED',
+      expect.stringMatching(/because it reaches no leader.*records.*lockd status/),
+    ];
+    expect(machine.warn.mock.calls).toEqual(Array.from({ length: count }, () => warning));
+  },
+);
+
+test.each([
+  [3, 'container-layer', 1],
+  [3, 'memory', 1],
+  [3, 'anonymous-volume', 1],
+  [3, 'local-volume', 0],
+  [3, 'unknown', 0],
+  [1, 'container-layer', 0],
+] as const)('minVoters: %i on the mount %s gets %i warnings, also in the status', async (minVoters, type, count) => {
+  const machine = new FakeMachine();
+  machine.mount = { type };
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => emitWarning.mockRestore());
+  const { warnings } = await (await machine.embed({ minVoters, dataDir: `/${type}` })).status({
+    session: 0,
+  } as LockClient);
+  expect(warnings).toHaveLength(count);
+  expect(emitWarning.mock.calls).toMatchObject(warnings.map((warning) => [warning, { code: 'LOCKD_NO_VOLUME' }]));
 });

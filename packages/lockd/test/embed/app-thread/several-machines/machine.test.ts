@@ -14,9 +14,14 @@ test("the hosting process tells its instance's thread whether it leaves, and ask
   } as never);
   const { settings } = parseOptions({ peers: 'a', secret: 's'.repeat(32), dataDir: '/data' });
   const hosted = await realMachine(settings).startInstance({} as never, { log: undefined });
-  for (const isLeaving of [true, false]) await hosted.register(isLeaving);
+  for (const isLeaving of [true, false]) await hosted.register(isLeaving, false);
   expect(hosted.isLastOfVoter()).toBe(true);
   await hosted.stop('done');
-  expect(calls).toEqual([['registerHost', true], ['registerHost', false], ['isLastOfVoter', 500], ['done']]);
+  expect(calls).toEqual([
+    ['registerHost', true, false],
+    ['registerHost', false, false],
+    ['isLastOfVoter', 500],
+    ['done'],
+  ]);
   expect(hosted.connect({ onOpen() {}, onFrame() {}, onClose() {} })).toBeUndefined();
 });

@@ -29,7 +29,16 @@ function instance(given: Given): [InstanceState, LocalView] {
   const view = { nowMs: NOW, record: undefined, isRunning: false, hasLeader: false, leaderUrl: undefined };
   return [
     { ...initialState(0), ...given },
-    { ...view, peers: [], isVoter: false, isDiskFull: false, isReserved: false, ...given },
+    {
+      ...view,
+      peers: [],
+      successors: [],
+      isRemoved: false,
+      isVoter: false,
+      isDiskFull: false,
+      isReserved: false,
+      ...given,
+    },
   ];
 }
 

@@ -129,8 +129,10 @@ describe('member.left', () => {
   });
 
   test('is deleted when the cluster has no seat for the instance', async () => {
-    const [a] = await fleet.cluster('a', 'b', 'c', 'd', 'e', 'f', 'g');
-    const { volume } = await fleet.start('h', { left: fleet.copy(a.volume, 'files').member });
+    const [a] = await fleet.cluster('a', 'b', 'c', 'd', 'e', 'f', 'g', 'i', 'j', 'k');
+    const { volume, process } = await fleet.start('h', { left: fleet.copy(a.volume, 'files').member });
+    process.stall(3_000_000);
+    for (const newer of ['x', 'y', 'z']) await fleet.start(newer);
     await fleet.until(() => volume.left === undefined);
     expect(volume.member).toBeUndefined();
   });
@@ -151,4 +153,68 @@ test('the loser of a fork drops its history', async () => {
   const prepare = vi.spyOn(copy.store, 'prepareHistory');
   await fleet.ready(copy);
   expect(prepare.mock.calls.slice(-2)).toEqual([[undefined], [a.report().cluster?.family]]);
+});
+
+describe('a full cluster', () => {
+  test('a learner stays ready while a newer instance takes its seat', async () => {
+    const all = await fleet.cluster(...'abcdefghij'.split(''));
+    await fleet.start('k');
+    for (let passedMs = 0; passedMs < 1500; passedMs += 2) {
+      await fleet.time.pass(2);
+      expect(all.flatMap(({ report }) => report().reason ?? [])).toEqual([]);
+    }
+    expect(all.filter(({ volume }) => volume.member === undefined)).toHaveLength(1);
+  });
+
+  test('a voter waits for other leavers, unless its pod was deleted', async () => {
+    const all = await fleet.cluster(...'abcdefg'.split(''));
+    const { controller } = all.findLast(({ report }) => isVoter(report())) as Instance;
+    controller.setLeaving(true);
+    await fleet.time.pass(400);
+    expect(isVoter(controller.report())).toBe(true);
+    void controller.retire('deleted', 2000);
+    await fleet.until(() => controller.hasLeft, 500);
+  });
+});
+
+describe.for([undefined, 3] as const)('the problem of a handover, with minVoters: %s', (minVoters) => {
+  beforeEach(() => {
+    fleet.minVoters = minVoters;
+  });
+
+  async function leaveWithFrozenLearner(): Promise<[Instance, Instance, Instance]> {
+    const voters = await fleet.cluster('a', 'b', 'c');
+    const d = await fleet.start('d');
+    await fleet.ready(d);
+    d.process.stall(60_000_000);
+    await fleet.time.pass(1000);
+    await fleet.finish(Promise.all(voters.map(({ controller }) => controller.leave(8000))));
+    return [...voters];
+  }
+
+  test('names a successor that does not respond, and then the lack of a leader', async () => {
+    const [a, b, c] = await leaveWithFrozenLearner();
+    for (const { controller } of [a, b, c]) expect(controller.handoverProblem).toMatch(/that stay \(d-\d+\)/);
+    for (const { kill } of [a, b]) kill();
+    await fleet.time.pass(2000);
+    expect(c.controller.handoverProblem).toBe('it reaches no leader');
+  });
+
+  test('is absent in a stop of all, also under a leader that has not seen the first one leave', async () => {
+    const all = await fleet.cluster('a', 'b', 'c');
+    for (const { controller } of all) controller.setLeaving(true);
+    for (const { controller, kill } of all) {
+      await fleet.time.pass(3000);
+      expect(controller.handoverProblem).toBeUndefined();
+      kill();
+    }
+  });
+
+  test('is absent in a serial shutdown', async () => {
+    for (const { controller, kill } of await fleet.cluster('a', 'b', 'c', 'd')) {
+      await fleet.finish(controller.leave(8000));
+      expect(controller.handoverProblem).toBeUndefined();
+      kill();
+    }
+  });
 });

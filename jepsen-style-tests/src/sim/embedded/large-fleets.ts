@@ -1,0 +1,234 @@
+/** Scenarios with more instances than a cluster has seats, and with many instances that stop together. */
+import { expectThat } from '../world/violation.ts';
+import type { Fleet, Scenario } from './fleet.ts';
+import type { Pod } from './pod.ts';
+import { Records, withOption } from './restarts.ts';
+
+const FAILED_HANDOVER = 'LOCKD_HANDOVER_FAILED';
+const READY_MS = 180_000;
+const MAX_CONNECTIONS_PER_INSTANCE = 4;
+
+export interface Conditions {
+  /** Whether every node stalls for 100 to 300 ms at each step, while instances stop. */
+  readonly isSlow: boolean;
+  /** How much of the leader's time it takes to copy the log to one new member. */
+  readonly copyMs: number;
+  /** The time within which the instances get SIGTERM. */
+  readonly spreadMs: number;
+  readonly handoverMs: number;
+  /** Each wall clock is wrong by up to this, in either direction. */
+  readonly skewMs: number;
+}
+
+/** `handoverMs` is that of the documented shutdown handler. */
+export const EASY: Conditions = { isSlow: false, copyMs: 0, spreadMs: 400, handoverMs: 8000, skewMs: 0 };
+const HARSH: Conditions = { ...EASY, isSlow: true, copyMs: 3000 };
+
+type Change = (orchestrator: Orchestrator, fleet: Fleet) => Promise<void>;
+
+/** Starts and stops many instances at once. Their disks end with them. */
+class Orchestrator {
+  readonly #fleet: Fleet;
+  readonly #conditions: Conditions;
+
+  constructor(fleet: Fleet, conditions: Conditions) {
+    this.#fleet = fleet;
+    this.#conditions = conditions;
+  }
+
+  /** Starts instances, and waits until `ready` of them have been ready. */
+  async add(count: number, ready: number = count): Promise<Pod[]> {
+    const fleet = this.#fleet;
+    const { skewMs } = this.#conditions;
+    const start = (): Pod => fleet.start({ wallOffsetMs: fleet.chance.below(2 * skewMs + 1) - skewMs });
+    const pods = Array.from({ length: count }, start);
+    let pending = pods;
+    await fleet.until('the new instances', READY_MS, () => {
+      pending = pending.filter(({ state }) => state !== 'ready');
+      return count - pending.length >= ready;
+    });
+    return pods;
+  }
+
+  /** Stops instances in order. Resolves to the longest time from a signal to the exit. */
+  async stop(pods: readonly Pod[]): Promise<number> {
+    const fleet = this.#fleet;
+    const { world, chance } = fleet;
+    const { isSlow, spreadMs, handoverMs } = this.#conditions;
+    const isOver = (): boolean => pods.every(({ isAlive }) => !isAlive);
+    const stall = (pod: Pod): void => {
+      if (isOver() || !pod.isAlive) return;
+      const stallUs = chance.between(100_000, 300_000);
+      pod.thread?.process.stall(stallUs);
+      world.in(stallUs + 5000, () => stall(pod));
+    };
+    if (isSlow) for (const pod of fleet.pods) stall(pod);
+    await fleet.pass(chance.below(1000));
+    const signals = pods.map((pod) => ({ pod, atUs: world.nowUs + chance.below(1000 * spreadMs) }));
+    for (const { pod, atUs } of signals) {
+      for (const application of pod.applications) application.handoverMs = handoverMs;
+      world.at(atUs, () => pod.terminate());
+    }
+    await fleet.until('the instances to exit', spreadMs + handoverMs + 10_000, isOver);
+    return Math.max(...signals.map(({ pod, atUs }) => ((pod.exitedUs ?? atUs) - atUs) / 1000));
+  }
+}
+
+function byAge(pods: readonly Pod[]): Pod[] {
+  return pods.toSorted((one, other) => one.hostedUs - other.hostedUs);
+}
+
+export const blueGreen: Change = async (orchestrator, { pods: blue }) => {
+  await orchestrator.add(blue.length);
+  await orchestrator.stop(blue);
+};
+
+const earlyBlueGreen: Change = async (orchestrator, { pods: blue }) => {
+  await orchestrator.add(blue.length, 3);
+  await orchestrator.stop(blue);
+};
+
+export const oldestFirst: Change = async (orchestrator, { pods }) => {
+  await orchestrator.stop(byAge(pods).slice(0, -3));
+};
+
+const anyOrder: Change = async (orchestrator, { pods, chance }) => {
+  const orders = [
+    byAge(pods),
+    byAge(pods).toReversed(),
+    chance.sample(pods, pods.length),
+    chance.sample(pods, pods.length),
+  ];
+  await orchestrator.stop(chance.pick(orders).slice(3));
+};
+
+export const membersFirst: Change = async (orchestrator, { pods }) => {
+  const spares = pods.filter(({ volume }) => volume.record === undefined).slice(0, 3);
+  await orchestrator.stop(pods.filter((pod) => !spares.includes(pod)));
+};
+
+export const stopOfAll: Change = async (orchestrator, fleet) => {
+  const { pods } = fleet;
+  const longestMs = await orchestrator.stop(pods);
+  expectThat(longestMs <= 10_000, `a stop of all fits into 10 s, but took ${longestMs} ms`);
+  for (const { volume, domain } of pods) fleet.start({ volume, domain });
+};
+
+/** A release replaces the oldest quarter. It crashes after `livesMs`, keeps crashing, and is rolled back. */
+function crashingRelease(livesMs: number): Change {
+  return async (orchestrator, fleet) => {
+    const old = byAge(fleet.pods);
+    const surge = Math.ceil(old.length / 4);
+    // Votes go to a release that is alone in its zone, however new it is.
+    fleet.domains = [...new Set(old.slice(surge).flatMap(({ domain }) => domain ?? []))];
+    for (let round = 0; round < 3; round++) {
+      const bad = await orchestrator.add(surge);
+      if (round === 0) await orchestrator.stop(old.slice(0, surge));
+      await fleet.pass(round === 0 ? livesMs : 2000);
+      for (const pod of bad) pod.crash();
+      expectThat(fleet.voters.length >= 2, 'a release that crashes does not have the quorum');
+      await fleet.pass(3000);
+    }
+    await orchestrator.add(surge);
+  };
+}
+
+const failover: Change = async (_, fleet) => {
+  const { internet, counters } = fleet.context;
+  // Members also probe other instances every 10 s, so a period with the failover is compared with one without it.
+  const countConnections = async (): Promise<number> => {
+    const before = internet.connections;
+    await fleet.pass(2000);
+    expectThat(
+      fleet.pods.every(({ state }) => state === 'ready'),
+      'all instances have a leader',
+    );
+    await fleet.pass(8500);
+    return internet.connections - before;
+  };
+  const usual = await countConnections();
+  fleet.pods.find(({ leads }) => leads)?.crash();
+  const connections = (await countConnections()) - usual;
+  counters.add('connections after a failover', connections);
+  expectThat(
+    connections <= MAX_CONNECTIONS_PER_INSTANCE * fleet.pods.length,
+    `a failover opens few connections, but ${fleet.pods.length} instances opened ${connections}`,
+  );
+};
+
+/** Waits until no member is added or removed, which fails if admission and removal alternate. */
+async function untilSteady(fleet: Fleet): Promise<void> {
+  const lastChange = (): number | undefined => fleet.context.judge.newest?.configurationIndex;
+  for (let round = 0; ; round++) {
+    expectThat(round < 20, 'the members stop changing');
+    await fleet.heal(READY_MS);
+    const before = lastChange();
+    if (!(await fleet.within(1500, () => lastChange() !== before))) return;
+  }
+}
+
+/** Applies a change to a fleet of `size`. It must keep its quorum and its records, without a warning. */
+export async function survive(fleet: Fleet, size: number, change: Change, conditions: Conditions): Promise<void> {
+  const { context, chance, domains } = fleet;
+  const orchestrator = new Orchestrator(fleet, conditions);
+  const records = new Records(fleet);
+  await records.add(chance.pick(fleet.pods));
+  await orchestrator.add(size - fleet.pods.length);
+  await untilSteady(fleet);
+  const warnings = context.counters.get(FAILED_HANDOVER);
+  context.table.copyMs = conditions.copyMs;
+  await change(orchestrator, fleet);
+  context.table.copyMs = 0;
+  fleet.domains = domains;
+  await fleet.until('a leader', 30_000, () => fleet.pods.some(({ leads }) => leads));
+  await untilSteady(fleet);
+  await records.expectAllAt(chance.pick(fleet.pods));
+  expectThat(context.counters.get(FAILED_HANDOVER) === warnings, 'no handover is reported as failed');
+  await new Orchestrator(fleet, EASY).stop(byAge(fleet.pods).slice(0, -3));
+  await fleet.heal();
+}
+
+/** Odd seeds have `minVoters: 3`. */
+function scenario(run: Scenario['run']): Scenario {
+  return { instances: 3, run: (fleet) => (fleet.seed % 2 === 1 ? withOption(run) : run)(fleet) };
+}
+
+function drawn(sizes: readonly number[], change: Change, fixed: Partial<Conditions> = {}): Scenario {
+  return scenario((fleet) => {
+    const { chance } = fleet;
+    const conditions = {
+      isSlow: chance.oneIn(2),
+      copyMs: chance.pick([0, 1000]),
+      spreadMs: chance.pick([50, 400, 3000]),
+    };
+    return survive(fleet, chance.pick(sizes), change, { ...EASY, ...conditions, ...fixed });
+  });
+}
+
+function exact(size: number, change: Change, conditions: Conditions = HARSH): Scenario {
+  return scenario((fleet) => survive(fleet, size, change, conditions));
+}
+
+export const FULL_CLUSTER_SCENARIOS: Readonly<Record<string, Scenario>> = {
+  'full cluster: blue-green deploy': drawn([7, 11], blueGreen),
+  'full cluster: scale-in': drawn([8, 10], anyOrder),
+  'full cluster: only spare instances stay': drawn([13], membersFirst, { handoverMs: 25_000 }),
+  'full cluster: stop of all': drawn([7, 12], stopOfAll, { spreadMs: 400 }),
+};
+
+/** These take long, and run only if `--fault` names them. */
+export const LARGE_FLEET_SCENARIOS: Readonly<Record<string, Scenario>> = {
+  'blue-green 7': exact(7, blueGreen),
+  'blue-green 12': exact(12, blueGreen),
+  'blue-green 30': exact(30, blueGreen),
+  'blue-green 12, after three are ready': exact(12, earlyBlueGreen),
+  'blue-green 12, clocks off by an hour': exact(12, blueGreen, { ...HARSH, skewMs: 3_600_000, handoverMs: 25_000 }),
+  'scale 10 to 3': exact(10, anyOrder),
+  'scale 30 to 3': exact(30, oldestFirst),
+  'crash loop among 12': exact(12, crashingRelease(2000)),
+  // All seven older members stop, so the votes return to the old release only after further copies.
+  'crash loop among 30': exact(30, crashingRelease(30_000)),
+  'failover among 30': exact(30, failover, EASY),
+  'failover among 100': exact(100, failover, EASY),
+  'failover among 300': exact(300, failover, EASY),
+};
