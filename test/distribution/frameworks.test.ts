@@ -150,7 +150,8 @@ async function deployDuringJob(cwd: string): Promise<number | string | null> {
   expect(old.isRunning).toBe(true);
   job.response.end();
   await until('the exit', () => !old.isRunning, WAIT_MS);
-  expect(old.output).toBe('');
+  // This test has kept the job running beyond its next tick.
+  expect(old.output.replaceAll(/.*(?:\[LOCKD_SCHEDULE_LONG_RUN\]|--trace-warnings).*\n/g, '')).toBe('');
 
   await work.called('/new/report/');
   const { stdout } = await lockd('inspect', 'report', '-o', 'json', ...flags);
