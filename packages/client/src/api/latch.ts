@@ -91,7 +91,7 @@ export class Latch {
 
   /**
    * Undoes all `countDown` calls, so that the latch is closed. Current waiters keep waiting. Resolves with true if the
-   * latch had counted anything. Since 0.3.
+   * latch had counted anything.
    */
   async reset(options?: ForceOptions): Promise<boolean> {
     checkIsObject(options, "{ metadata: { reason: 'rerun' } }");

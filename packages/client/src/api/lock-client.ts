@@ -261,8 +261,6 @@ export class LockClient implements AsyncDisposable {
    * When no new key has been counted for the duration `keep` (default 24 hours), the latch resets, whether it is open
    * or not. If clients pass different values of `keep`, the value of the client that counted last applies.
    *
-   * Since 0.2.
-   *
    * @example
    * ```ts
    * const shards = client.latch('import:2026-12-24', { count: 3 });
@@ -383,8 +381,8 @@ export class LockClient implements AsyncDisposable {
    * error goes to `onError`. Ticks that are due while an earlier one runs are skipped.
    *
    * `pattern` has five fields, six with seconds first, or is a name such as `@daily`. It is read in UTC unless
-   * `timeZone` is set. Since 0.6, it can also be an interval such as `@every 90s`, whose ticks are its multiples since
-   * the Unix epoch. A second call with the same name replaces this client's earlier schedule.
+   * `timeZone` is set. It can also be an interval such as `@every 90s`, whose ticks are its multiples since the Unix
+   * epoch. A second call with the same name replaces this client's earlier schedule.
    *
    * Throws LOCKD_INVALID for an invalid pattern, zone or option, LOCKD_CLOSED after `close()`, and LOCKD_UNSUPPORTED
    * below cluster level 3. A client that is still connecting passes LOCKD_UNSUPPORTED to `onError` instead.
@@ -413,7 +411,7 @@ export class LockClient implements AsyncDisposable {
    * false if the cluster has no records of such a schedule, and otherwise with true, also if it was forgotten before.
    *
    * Rejects with LOCKD_DEADLOCK inside the scheduled function. In a browser, or with `trackHolding: false`, that is not
-   * detected, and the wait times out. Since 0.6.
+   * detected, and the wait times out.
    *
    * @example
    * ```ts
@@ -429,7 +427,7 @@ export class LockClient implements AsyncDisposable {
    * of the pause are skipped, without `onError`. A `runNow()` waits, and runs afterwards.
    *
    * Rejects with LOCKD_INVALID if no such schedule is listed, with LOCKD_CONFLICT if it is already paused, and with
-   * LOCKD_DEADLOCK inside the scheduled function. Since 0.7.
+   * LOCKD_DEADLOCK inside the scheduled function.
    *
    * @example
    * ```ts
@@ -442,7 +440,7 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Ends a schedule's pause early, so that its next tick runs. Resolves with false if `name` is not paused. Needs the
-   * right `force`. Since 0.7.
+   * right `force`.
    *
    * @example
    * ```ts
@@ -455,7 +453,7 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Removes the record that the `once` or `cronJob` job with this `key` has run, so that the job can run again.
-   * Resolves with true if there was such a record. A job that is still running is not affected. Since 0.3.
+   * Resolves with true if there was such a record. A job that is still running is not affected.
    *
    * @example
    * ```ts
@@ -471,7 +469,7 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Takes a semaphore's permits away from one holder. Pass one of the `holders` that `inspect` returns. The holder's
-   * `signal` aborts with the reason `forced`. Resolves with true if the holder still had the permits. Since 0.3.
+   * `signal` aborts with the reason `forced`. Resolves with true if the holder still had the permits.
    *
    * @example
    * ```ts
@@ -520,7 +518,7 @@ export class LockClient implements AsyncDisposable {
    * client is closed. In a callback that runs under a lock, it continues during the `drain` time of `close()`.
    *
    * If `signal` aborts, the iteration rejects with the signal's reason. It rejects with LOCKD_LIMIT if this client
-   * already has 1,000 watches, and with LOCKD_CLOSED if `watch` is called after `close()`. Since 0.3.
+   * already has 1,000 watches, and with LOCKD_CLOSED if `watch` is called after `close()`.
    *
    * @example
    * ```ts
@@ -587,8 +585,8 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Lists the schedules of all clients whose names start with `prefix`: problems first, and otherwise by name. They are
-   * read in pages of 200, and `timeout` applies to each page. Rejects with LOCKD_UNSUPPORTED if the node is older than
-   * 0.5.0.
+   * read in pages of 200, and `timeout` applies to each page. Rejects with LOCKD_UNSUPPORTED if the node is too old to
+   * list schedules.
    *
    * @example
    * ```ts

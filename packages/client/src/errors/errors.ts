@@ -43,7 +43,7 @@ export class LockdError extends Error {
    * The lock, semaphore or latch that could not be acquired or kept, without the client's `prefix`. Of several names,
    * it is the first. Compare it to distinguish a call's own error from that of a call inside its function. Undefined
    * for invalid arguments, for errors of the whole client or session, and for calls that hold nothing, such as
-   * `inspect` and `countDown`. Since 0.7.
+   * `inspect` and `countDown`.
    */
   readonly lockName?: string | undefined;
   /** For LOCKD_BUSY and LOCKD_WAIT_TIMEOUT: the lock's holder, if known. */

@@ -41,7 +41,7 @@ export interface LostMessage extends HeldMessage {
   readonly reason: LossReason;
 }
 
-/** The message of the diagnostics channel `lockd:ran`, published when a run of a schedule ends. Since 0.5. */
+/** The message of the diagnostics channel `lockd:ran`, published when a run of a schedule ends. */
 export interface RanMessage {
   readonly name: string;
   readonly scheduledAt: Date;

@@ -572,10 +572,7 @@ export interface BlockedBy {
    * the request may come from an unrelated task of the same client, and so may not delay the holder.
    */
   readonly isCertain: boolean;
-  /**
-   * Identifies the waiting request within the holder's session. Servers before 0.4.0 report none of the optional
-   * fields.
-   */
+  /** Identifies the waiting request within the holder's session. */
   readonly handle?: number;
   /** The mode that the request asks for. Absent for a latch. */
   readonly mode?: HolderInfo['mode'];
@@ -605,7 +602,7 @@ export interface HolderInfo {
   readonly since?: number;
   /** Whether the holder's client is disconnected. Only in `inspect`. */
   readonly isDisconnected?: boolean;
-  /** Whether the holder runs a job whose key is a tick, as `schedule` does. Absent before 0.5.0. */
+  /** Whether the holder runs a job whose key is a tick, as `schedule` does. */
   readonly isForTick?: boolean;
   /** How many permits the holder has, if several. */
   readonly permits?: number;
@@ -820,7 +817,7 @@ export interface NameInfo {
   readonly waiterCount: number;
   /**
    * About how often callers of the Redis adapter polled the name in the last minute, and found it taken. Only in
-   * `inspect`. Absent if none did, and before 0.5.0.
+   * `inspect`. Absent if none did.
    */
   readonly pollCount?: number;
   /**
@@ -831,7 +828,7 @@ export interface NameInfo {
   readonly reservationCount?: number;
   /**
    * Records of the 20 latest `once` and `cronJob` jobs that have finished under this name, newest first. Absent if
-   * there are none. `list` and servers before 0.3.0 never report this field.
+   * there are none. `list` never reports this field.
    */
   readonly completions?: readonly CompletionInfo[];
   /** Total number of records of finished `once` and `cronJob` jobs under this name. */
@@ -842,22 +839,17 @@ export interface NameInfo {
    */
   readonly failureRecords?: readonly CompletionInfo[];
   /**
-   * For a `schedule`: the number of its failed runs whose records have not expired. Absent for other names. `list` and
-   * servers before 0.4.0 never report this field.
+   * For a `schedule`: the number of its failed runs whose records have not expired. Absent for other names. `list`
+   * never reports this field.
    */
   readonly failureCount?: number;
-  /**
-   * The countdown latch of this name. Absent if the latch has counted nothing. `list` and servers before 0.3.0 never
-   * report this field.
-   */
+  /** The countdown latch of this name. Absent if the latch has counted nothing. `list` never reports this field. */
   readonly latch?: LatchInfo;
-  /**
-   * Up to 20 requests that wait for the latch of this name. `list` and servers before 0.4.0 never report this field.
-   */
+  /** Up to 20 requests that wait for the latch of this name. `list` never reports this field. */
   readonly latchWaiters?: readonly LatchWaiterInfo[];
   /** Total number of requests that wait for the latch. Absent if there are none. */
   readonly latchWaiterCount?: number;
-  /** For a semaphore: its use, and the source of its limit. `list` and servers before 0.4.0 never report this field. */
+  /** For a semaphore: its use, and the source of its limit. `list` never reports this field. */
   readonly semaphore?: SemaphoreInfo;
   /** Log index of the state shown. */
   readonly index: number;
@@ -903,24 +895,21 @@ export interface NodeStatus {
   readonly sessions: number;
   readonly held: number;
   readonly waiting: number;
-  /** The node's version of lockd. Nodes of version 0.1.0 report neither this field nor any other optional field. */
+  /** The node's version of lockd. */
   readonly version?: string | undefined;
   /** The current cluster level: the feature and data format version that all members have agreed on. */
   readonly level?: number | undefined;
   /** The highest cluster level that this node supports. */
   readonly latestLevel?: number | undefined;
-  /**
-   * Whether the node keeps up with a leader, its disk works, and it is not stopping. Absent before 0.3.0, as is
-   * `peers`.
-   */
+  /** Whether the node keeps up with a leader, its disk works, and it is not stopping. */
   readonly isReady?: boolean | undefined;
-  /** Everything that is wrong with this node. Empty if it is healthy. Absent before 0.4.0. */
+  /** Everything that is wrong with this node. Empty if it is healthy. */
   readonly conditions?: readonly Condition[] | undefined;
-  /** The caller's entry in the access file. Absent if it has none, and before 0.4.0. */
+  /** The caller's entry in the access file. Absent if it has none. */
   readonly credential?: CredentialInfo | undefined;
   /**
    * The resource usage of each credential in the access file. A caller sees only its own, unless it has the `admin`
-   * right or may see all names. Absent without an access file, and before 0.4.0.
+   * right or may see all names. Absent without an access file.
    */
   readonly usage?: readonly CredentialUsage[] | undefined;
   /**
@@ -930,19 +919,18 @@ export interface NodeStatus {
   readonly lostCount?: number | undefined;
   /**
    * The part of `lostCount` that were keys of the Redis adapter, and expired without a heartbeat, such as cooldowns.
-   * Absent before 0.5.0.
    */
   readonly keyExpiryCount?: number | undefined;
   /** Names of the members to which this node has a peer connection. */
   readonly peers?: readonly string[] | undefined;
   /**
    * Problems that do not prevent locking, such as a possible split brain, each with its remedy. `conditions` is the
-   * complete list. Absent before 0.3.0.
+   * complete list.
    */
   readonly warnings?: readonly string[] | undefined;
   /**
-   * Recent duration of a log write with fsync, or the age of the pending write if that is longer. Null before the
-   * first write. Absent before 0.3.0, as are `eventLoopDelayMs`, `freeBytes` and `memberViews`.
+   * Recent duration of a log write with fsync, or the age of the pending write if that is longer. Null before the first
+   * write.
    */
   readonly syncMs?: number | null | undefined;
   /** Recent delay of the node's event loop. */
@@ -990,19 +978,16 @@ export interface MemberView {
    * has had a response from the member.
    */
   readonly lag: number | null;
-  /**
-   * Recent network round trip. Null for the reporting node itself, for a member that is not connected, and for a
-   * member that runs a version before 0.3.0.
-   */
+  /** Recent network round trip. Null for the reporting node itself, and for a member that is not connected. */
   readonly roundTripMs: number | null;
   /**
-   * The health problems that the member last reported. Absent for the reporting node itself, for a member that is not
-   * connected, and before 0.4.0.
+   * The health problems that the member last reported. Absent for the reporting node itself, and for a member that is
+   * not connected.
    */
   readonly conditions?: readonly Condition[] | undefined;
-  /** Requests that the member has refused since it started. Absent without a connection, and before 0.4.0. */
+  /** Requests that the member has refused since it started. Absent without a connection. */
   readonly refusedCount?: number | undefined;
-  /** The member's latencies as in `NodeStatus`, but rounded. Absent where `conditions` is, and before 0.5.0. */
+  /** The member's latencies as in `NodeStatus`, but rounded. Absent where `conditions` is. */
   readonly syncMs?: number | undefined;
   readonly eventLoopDelayMs?: number | undefined;
 }

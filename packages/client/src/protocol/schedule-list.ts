@@ -43,7 +43,7 @@ export interface ScheduleInfo {
   readonly pausedUntil?: number;
   /** Who paused the schedule, in their own words. */
   readonly pausedBy?: string;
-  /** The pattern and the time zone, such as `0 3 * * * UTC`. Null if only 0.4 has run the schedule. */
+  /** The pattern and the time zone, such as `0 3 * * * UTC`. Null if no instance has recorded them. */
   readonly pattern: string | null;
   /** The latest tick that is recorded as a success, or null. */
   readonly lastSuccess: number | null;

@@ -151,7 +151,7 @@ export const WARNINGS = {
   LOCKD_NO_CRASH_PROOF: {
     meaning:
       "`onCrash: 'release'` cannot prove that a process has ended, so its locks stay held until its session expires.",
-    cure: "Use `peers: 'this-machine'` with Node.js, a local file system, and lockd 0.7 or later in every process. Or remove the option.",
+    cure: "Use `peers: 'this-machine'` with Node.js, a local file system, and this version of lockd in every process. Or remove the option.",
   },
   LOCKD_DIRECTORY_TAKEN: {
     meaning:

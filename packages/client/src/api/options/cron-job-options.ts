@@ -21,7 +21,7 @@ export interface CronJobOptions extends AcquireLockOptions {
   /**
    * Skips this run if another run of the job, with a different `key`, is still in progress when the request arrives.
    * The call then resolves with `{ ran: false, skipped: true }`, and the skipped run is not recorded as done. Calls
-   * with the same `key` as the run in progress still wait as standbys. Since 0.3.
+   * with the same `key` as the run in progress still wait as standbys.
    *
    * @defaultValue false
    */

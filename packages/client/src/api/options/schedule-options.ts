@@ -25,7 +25,7 @@ export interface ScheduleOptions {
   /**
    * The longest time that a run may take, up to 7 days. At the limit, `signal` aborts and the tick fails. The lock is
    * freed when the function returns, or after `releaseTimeout`; then `onError` gets a `LockLost` with the reason
-   * `max-hold`. A function that ignores `signal` can overlap later runs. Since 0.5.
+   * `max-hold`. A function that ignores `signal` can overlap later runs.
    *
    * @defaultValue no limit
    */
@@ -124,7 +124,7 @@ export interface ScheduledJob {
    * resumed first. Only success is recorded: it finishes the tick, and clears its failure in `lockd schedules`.
    *
    * Rejects with LOCKD_CLOSED after `stop()`, and with LOCKD_DEADLOCK inside the scheduled function. In a browser, or
-   * with `trackHolding: false`, the latter is not detected, and the function would wait for itself. Since 0.5.
+   * with `trackHolding: false`, the latter is not detected, and the function would wait for itself.
    */
   runNow(): Promise<unknown>;
 }
