@@ -1,6 +1,6 @@
 // `npm run reference`: writes docs/api from the source. With --check, fails if a page is stale instead.
 
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { apiPages } from '../tools/reference/api.mjs';
@@ -32,5 +32,16 @@ for (const [name, blocks] of Object.entries(pages)) {
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text);
     process.stdout.write(`wrote docs/api/${name}\n`);
+  }
+}
+const current = new Set(Object.keys(pages).map((name) => join(name)));
+for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
+  if (!name.endsWith('.md') || current.has(name)) continue;
+  if (check) {
+    process.stderr.write(`docs/api/${name} has no source: run npm run reference\n`);
+    process.exitCode = 1;
+  } else {
+    rmSync(join(folder, name));
+    process.stdout.write(`removed docs/api/${name}\n`);
   }
 }

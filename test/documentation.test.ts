@@ -103,6 +103,17 @@ test('docs/README.md links to every page under docs/', () => {
   expect(unlisted).toEqual([]);
 });
 
+describe.each([...pages].filter(([page]) => page.startsWith('docs/api/')))('%s', (_page, text) => {
+  test('names no release, because docs/operate/upgrade.md has the differences between them', () => {
+    expect(found(text, /\b(?:since|before|than|until|from|only|in|lockd|version) 0\.\d+\b(?! m?s\b)/gi)).toEqual([]);
+  });
+
+  test('has a different anchor for each heading', () => {
+    const anchors = (text.match(/(?<=^##+ ).*/gm) ?? []).map((heading) => heading.toLowerCase().replaceAll('.', ''));
+    expect(anchors.filter((anchor, at) => anchors.indexOf(anchor) !== at)).toEqual([]);
+  });
+});
+
 test('no page, docstring or example has a signal handler that a second signal would bypass', () => {
   const shown = [...texts].filter(
     ([path]) =>

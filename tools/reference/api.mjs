@@ -3,14 +3,16 @@
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Application, Converter, makeRecursiveVisitor, ReflectionKind, TSConfigReader } from 'typedoc';
-import { anchorOf, code, fenced, table } from './markdown.mjs';
-import { TOPICS, topicOf } from './topics.mjs';
+import { anchorOf, code, definitions, fenced } from './markdown.mjs';
+import { MODULES, TOPICS, topicOf } from './topics.mjs';
 
 const { Class, Constructor, Function: FunctionKind, Interface, Method, Module, TypeAlias, Variable } = ReflectionKind;
 const KINDS = [FunctionKind, Variable, Class, Interface, TypeAlias];
 /** The groups of declarations, in the order in which a page shows them. */
 const GROUPS = ['Functions', 'Objects', 'Options', 'Errors', 'Types and constants'];
 const NOT_EXPORTED = '*Not exported by this module. It is listed because other declarations use it.*';
+/** A longer signature gets a line for each parameter. */
+const SIGNATURE_COLUMNS = 90;
 
 /** `entries` has the source file of each entry point of `lockd`, by name. */
 export async function apiPages(entries) {
@@ -18,49 +20,50 @@ export async function apiPages(entries) {
   const { client: clientFile, service: serviceFile, ...files } = entries;
   const modules = await convert({ client: clientFile, ...files, service: serviceFile });
   // For `lockd/service`, list only the exports and not the types that they use, which would pull in the whole server.
-  const serviceExports = modules.pop().exports.map((each) => each.getTargetReflectionDeep?.() ?? each);
+  const service = modules.pop();
+  const serviceExports = service.exports.map((each) => each.getTargetReflectionDeep?.() ?? each);
   // Also document the types that are used but not exported. The loop visits what it adds.
   const exported = new Set(modules.flatMap(({ exports }) => exports));
   const shown = new Set(exported);
   for (const declaration of shown) for (const used of typesUsedBy(declaration)) shown.add(used);
   for (const module of modules) module.children = module.children.filter((child) => shown.has(child));
   const [client, ...others] = modules;
-  const pageOf = (module, child) => (module === client ? topicOf(child).page : 'modules.md');
-  const places = new Map(modules.flatMap((module) => module.children.map((child) => [child, pageOf(module, child)])));
-  const page = new Page('modules.md', places, exported);
-  const index = new Page('client.md', places, exported);
   const topics = TOPICS.map((topic) => ({
     ...topic,
+    introduction: 'Part of the reference of [`lockd/client`](../client.md).',
     children: client.children.filter((child) => topicOf(child) === topic),
   }));
-  return {
-    'client.md': [
-      '# lockd/client',
-      'The calls, options and types of the SDK, which is also published as `@lockd/client`. The [guides](../README.md#guides) show how they fit together.',
-      ...topics.flatMap((topic) => [`## [${topic.title}](${topic.page})`, index.contents(topic)]),
-    ],
-    ...Object.fromEntries(
-      topics.map((topic) => [
-        topic.page,
-        [
-          `# ${topic.title}`,
-          'Part of the reference of [`lockd/client`](../client.md).',
-          ...new Page(topic.page, places, exported).module(topic, '##'),
-        ],
-      ]),
+  const chapters = [...topics, ...others];
+  const places = new Map(chapters.flatMap(placesIn));
+  const open = ({ page }) => new Page(page, places, exported);
+  const entry = ({ page, title, introduction }, blocks) => [page, [`# ${title}`, introduction, ...blocks]];
+  return Object.fromEntries([
+    ...chapters.map((chapter) => entry(chapter, open(chapter).declarations(chapter))),
+    entry(
+      client,
+      topics.flatMap((topic) => [`## [${topic.title}](${topic.page})`, open(client).contents(topic)]),
     ),
-    'modules.md': [
-      '# Other modules',
-      `The entry points besides [\`lockd/client\`](client.md): ${[...others.map(({ name }) => name), 'lockd/service'].map((name) => `[${code(name)}](${anchorOf(`Module ${name}`)})`).join(', ')}.`,
-      ...others.flatMap((module) => [`## Module ${module.name}`, ...page.module(module, '###')]),
-      '## Module lockd/service',
-      'The parts of a node, for use in a simulator. They open no ports and no data directory: the caller supplies the network, the disk and the clock. See the type declarations for details.',
-      table(
-        ['Export', 'Description'],
-        sorted(serviceExports).map((each) => [code(each.name), page.summary(each.signatures?.[0] ?? each)]),
-      ),
-    ],
-  };
+    entry(service, [open(service).summaries(serviceExports)]),
+  ]);
+}
+
+/**
+ * Returns the page and the heading of each declaration. Anchors ignore case and dots, so a type gets a suffix if it
+ * would share one with a function or a member, as `SqlFence` would with `sqlFence`.
+ */
+function placesIn({ page, children }) {
+  const others = children.flatMap((child) =>
+    child.kind === FunctionKind
+      ? child.name
+      : membersOf(child)
+          .filter((member) => hasHeading(child, member))
+          .map(({ name }) => `${child.name}.${name}`),
+  );
+  const taken = new Set(others.map(anchorOf));
+  return children.map((child) => {
+    const isAmbiguous = child.kind !== FunctionKind && taken.has(anchorOf(child.name));
+    return [child, { page, heading: isAmbiguous ? `${child.name} (type)` : child.name }];
+  });
 }
 
 /** Returns one module for each entry point. Its `children` are its `exports`, and every type that those depend on. */
@@ -95,11 +98,17 @@ async function convert(entries) {
   );
   const project = await application.convert();
   if (project === undefined) throw new Error('TypeDoc could not read the entry points');
-  return Object.keys(entries).map((name, at) => ({
-    name: name === 'index' ? 'lockd' : `lockd/${name}`,
-    exports: project.children[at].children.filter((child) => exported.has(child)),
-    children: project.children[at].children.filter(({ kind }) => KINDS.includes(kind)),
-  }));
+  return Object.keys(entries).map((entry, at) => {
+    const name = entry === 'index' ? 'lockd' : `lockd/${entry}`;
+    if (MODULES[name] === undefined) throw new Error(`${name} has no page: add it to tools/reference/topics.mjs`);
+    const { children } = project.children[at];
+    return {
+      title: name,
+      ...MODULES[name],
+      exports: children.filter((child) => exported.has(child)),
+      children: children.filter(({ kind }) => KINDS.includes(kind)),
+    };
+  });
 }
 
 /** Returns the top-level declarations that a declaration, a member or a signature names in its types. */
@@ -116,11 +125,24 @@ function typesUsedBy(reflection, found = new Set()) {
   return found;
 }
 
-function groupOf({ name, kind, children = [], extendedTypes = [] }) {
+const inlineMembersOf = ({ type }) =>
+  type?.type === 'intersection' ? type.types.flatMap(({ declaration }) => declaration?.children ?? []) : [];
+
+const membersOf = (declaration) =>
+  [...(declaration.children ?? []), ...inlineMembersOf(declaration)].filter(
+    ({ kind, flags }) => kind !== Constructor && !flags.isStatic,
+  );
+
+/** Options, and the members of objects, have headings. The fields of plain data are items of a list. */
+const hasHeading = (declaration, member) =>
+  member.kind === Method || ['Options', 'Objects'].includes(groupOf(declaration));
+
+function groupOf(declaration) {
+  const { name, kind, extendedTypes = [] } = declaration;
   if (kind === FunctionKind) return 'Functions';
   if (kind === Class && extendedTypes.some((base) => base.name.endsWith('Error'))) return 'Errors';
   if (/(?:Options|Configuration)$/.test(name)) return 'Options';
-  return children.some((child) => child.kind === Method) ? 'Objects' : 'Types and constants';
+  return membersOf(declaration).some((member) => member.kind === Method) ? 'Objects' : 'Types and constants';
 }
 
 /**
@@ -128,9 +150,19 @@ function groupOf({ name, kind, children = [], extendedTypes = [] }) {
  */
 const rankOf = (declaration) => {
   const group = groupOf(declaration);
-  return 1000 * GROUPS.indexOf(group) - (group === 'Objects' ? declaration.children.length : 0);
+  return 1000 * GROUPS.indexOf(group) - (group === 'Objects' ? membersOf(declaration).length : 0);
 };
-const sorted = (declarations) => declarations.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1));
+
+function sorted({ page, children, first = [] }) {
+  const leading = first.map((name) => {
+    const declaration = children.find((child) => child.name === name);
+    if (declaration === undefined) throw new Error(`${page} has no ${name}: correct tools/reference/topics.mjs`);
+    return declaration;
+  });
+  return [
+    ...new Set([...leading, ...children.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1))]),
+  ];
+}
 
 /** Formats a type, and omits `| undefined` for an optional member. */
 const typeText = (type, isOptional) =>
@@ -140,31 +172,50 @@ const parameterName = ({ name, flags, defaultValue }) =>
 const generics = ({ typeParameters }) =>
   typeParameters ? `<${typeParameters.map(({ name }) => name).join(', ')}>` : '';
 
+function signatureText(signature, isOptional) {
+  const start = `${signature.name}${isOptional ? '?' : ''}${generics(signature)}(`;
+  const end = `): ${signature.type}`;
+  const parameters = (signature.parameters ?? []).map(
+    (each) => `${parameterName(each)}: ${typeText(each.type, each.flags.isOptional)}`,
+  );
+  const line = `${start}${parameters.join(', ')}${end}`;
+  if (line.length <= SIGNATURE_COLUMNS || parameters.length === 0) return line;
+  return `${start}\n  ${parameters.join(',\n  ')}\n${end}`;
+}
+
 class Page {
   #name;
   #places;
   #exported;
 
-  /** `places` has the page of each declaration, and `exported` has the declarations that a program can import. */
+  /** `places` has the page and heading of each declaration, and `exported` has those that a program can import. */
   constructor(name, places, exported) {
     this.#name = name;
     this.#places = places;
     this.#exported = exported;
   }
 
-  contents({ children }) {
+  contents(chapter) {
     return GROUPS.flatMap((group) => {
-      const links = sorted(children.filter((child) => groupOf(child) === group)).map((each) => this.#link(each));
+      const links = sorted(chapter)
+        .filter((child) => groupOf(child) === group)
+        .map((each) => this.#link(each));
       return links.length === 0 ? [] : `- **${group}:** ${links.join(', ')}`;
     }).join('\n');
   }
 
-  module({ children }, level) {
-    return [this.contents({ children }), ...sorted(children).flatMap((child) => this.#declaration(child, level))];
+  declarations(chapter) {
+    return sorted(chapter).flatMap((child) => this.#declaration(child));
+  }
+
+  summaries(children) {
+    return definitions(
+      sorted({ children }).map((each) => [`**${code(each.name)}**`, this.#summary(each.signatures?.[0] ?? each)]),
+    );
   }
 
   /** Returns the docstring without its tags. */
-  summary({ comment }) {
+  #summary({ comment }) {
     return this.#markdown(comment?.summary ?? []);
   }
 
@@ -184,25 +235,26 @@ class Page {
 
   #description(documented) {
     const examples = documented.comment?.getTags('@example') ?? [];
-    return [this.summary(documented), ...examples.map(({ content }) => content.map(({ text }) => text).join(''))];
+    return [this.#summary(documented), ...examples.map(({ content }) => content.map(({ text }) => text).join(''))];
   }
 
-  #declaration(declaration, level) {
-    const { name, kind, type, children = [], extendedTypes = [] } = declaration;
-    if (kind === FunctionKind) return this.#calls(declaration, name, level);
+  #declaration(declaration) {
+    const { name, kind, type, extendedTypes = [] } = declaration;
+    const heading = `## ${this.#places.get(declaration).heading}`;
+    if (kind === FunctionKind) return [heading, ...this.#calls(declaration)];
     const bases = extendedTypes.map(({ reflection }) => reflection).filter((base) => this.#places.has(base));
-    const inline =
-      type?.type === 'intersection' ? type.types.flatMap(({ declaration }) => declaration?.children ?? []) : [];
     // Abbreviate inline object types, because TypeDoc would print their methods as `any`. Their members are listed
     // separately.
     const definition =
-      inline.length === 0 ? type : type.types.map((part) => (part.declaration ? '{ … }' : part)).join(' & ');
-    const members = [...children, ...inline].filter(
-      ({ inheritedFrom, flags }) =>
-        !flags.isStatic && !bases.some((base) => inheritedFrom?.name.startsWith(`${base.name}.`)),
+      inlineMembersOf(declaration).length === 0
+        ? type
+        : type.types.map((part) => (part.declaration ? '{ … }' : part)).join(' & ');
+    const members = membersOf(declaration).filter(
+      ({ inheritedFrom }) => !bases.some((base) => inheritedFrom?.name.startsWith(`${base.name}.`)),
     );
+    const isOptions = groupOf(declaration) === 'Options';
     return [
-      `${level} ${name}`,
+      heading,
       !this.#exported.has(declaration) && NOT_EXPORTED,
       type &&
         fenced(
@@ -212,43 +264,50 @@ class Page {
       ...this.#description(declaration),
       type && this.#seeAlso([declaration]),
       bases.length > 0 && `Also has the members of ${bases.map((base) => this.#link(base)).join(' and ')}.`,
-      table(
-        ['Property', 'Type', 'Default', 'Description'],
-        members.flatMap((member) => this.#propertyRows(member)),
-      ),
+      definitions(members.filter((member) => !hasHeading(declaration, member)).map((member) => this.#field(member))),
       ...members
-        .filter((member) => member.kind === Method)
-        .flatMap((method) => this.#calls(method, `${name}.${method.name}`, `${level}#`)),
+        .filter((member) => hasHeading(declaration, member))
+        .flatMap((member) => [
+          `### ${name}.${member.name}`,
+          ...(member.kind === Method ? this.#calls(member) : this.#property(member, isOptions)),
+        ]),
     ];
   }
 
-  /** Returns one row for a property or a getter, and none for other members. */
-  #propertyRows(member) {
-    const { type, comment = type?.declaration?.signatures?.[0].comment } = member.getSignature ?? member;
-    if (type === undefined) return [];
+  /** Returns the docstring of a property or a getter, and its type and default as Markdown. */
+  #factsOf(member) {
+    const { type, comment = type.declaration?.signatures?.[0].comment } = member.getSignature ?? member;
     const [used] = typesUsedBy(member);
     const { content = [] } = comment?.getTag('@defaultValue') ?? comment?.getTag('@default') ?? {};
+    return {
+      comment,
+      type: this.#link(used, typeText(type, member.flags.isOptional)),
+      byDefault: this.#markdown(content).replace(/^(?:'[^']*'|\d+|true|false)$/, code),
+    };
+  }
+
+  #field(member) {
+    const { comment, type, byDefault } = this.#factsOf(member);
+    const name = code(`${member.name}${member.flags.isOptional ? '?' : ''}`);
+    return [`**${name}**: ${type}${byDefault && `, by default ${byDefault}`}`, this.#summary({ comment })];
+  }
+
+  #property(member, isOption) {
+    const { comment, type, byDefault } = this.#factsOf(member);
     const { isOptional } = member.flags;
-    return [
-      [
-        code(`${member.name}${isOptional ? '?' : ''}`),
-        this.#link(used, typeText(type, isOptional)),
-        this.#markdown(content),
-        this.summary({ comment }),
-      ],
+    const facts = [
+      isOption && !isOptional && '**Required**',
+      !isOption && isOptional && '**Optional**',
+      `**Type:** ${type}`,
+      byDefault && `**Default:** ${byDefault}`,
     ];
+    return [facts.filter(Boolean).join(' · '), ...this.#description({ comment })];
   }
 
   /** Renders a function or method with all its overloads. */
-  #calls({ signatures, flags }, heading, level) {
-    const parameter = (each) => `${parameterName(each)}: ${typeText(each.type, each.flags.isOptional)}`;
-    const lines = signatures.map(
-      (each) =>
-        `${each.name}${flags.isOptional ? '?' : ''}${generics(each)}(${(each.parameters ?? []).map(parameter).join(', ')}): ${each.type}`,
-    );
+  #calls({ signatures, flags }) {
     return [
-      `${level} ${heading}`,
-      fenced('ts', lines.join('\n')),
+      fenced('ts', signatures.map((each) => signatureText(each, flags.isOptional)).join('\n')),
       ...new Set(signatures.flatMap((signature) => this.#description(signature))),
       this.#seeAlso(signatures),
     ];
@@ -265,9 +324,10 @@ class Page {
    */
   #link(target, text = target.name) {
     const declaration = this.#places.has(target) ? target : target?.parent;
-    const page = this.#places.get(declaration);
-    if (page === undefined) return code(text);
-    const heading = target.kind === Method ? `${declaration.name}.${target.name}` : declaration.name;
+    if (!this.#places.has(declaration)) return code(text);
+    const { page, heading: ofDeclaration } = this.#places.get(declaration);
+    const isSection = target !== declaration && hasHeading(declaration, target);
+    const heading = isSection ? `${declaration.name}.${target.name}` : ofDeclaration;
     return `[${code(text)}](${page === this.#name ? '' : this.#pathTo(page)}${anchorOf(heading)})`;
   }
 

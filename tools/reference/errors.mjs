@@ -85,7 +85,7 @@ export async function errorsPage() {
   if (missing.length > 0) throw new Error(`tools/reference/errors.mjs does not describe ${missing.join(', ')}`);
   return [
     '# Error codes',
-    'Each is a `code` of a [`LockdError`](client/errors.md#lockderror). [`NodeStartError`](modules.md#nodestarterror) and [`InitError`](modules.md#initerror) have codes of their own, and the CLI has [exit codes](cli.md#exit-codes).',
+    'Each is a `code` of a [`LockdError`](client/errors.md#lockderror). [`NodeStartError`](lockd.md#nodestarterror) and [`InitError`](lockd.md#initerror) have codes of their own, and the CLI has [exit codes](cli.md#exit-codes).',
     ERROR_CODES.map((name) => `[${code(name)}](${anchorOf(name)})`).join(' · '),
     ...ERROR_CODES.flatMap((name) => [`## ${name}`, ...DESCRIPTIONS[name]]),
   ];

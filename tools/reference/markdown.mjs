@@ -14,6 +14,10 @@ export function table(header, rows) {
   return [header, header.map(() => '---'), ...rows].map(line).join('\n');
 }
 
+/** Formats the items of a list, each with a term and an optional description on the next line. */
+export const definitions = (items) =>
+  items.map(([term, text]) => `- ${term}${text && `\\\n${text}`.replaceAll(/\n(?!\n)/g, '\n  ')}`).join('\n');
+
 /** Returns the fragment that links to a heading. */
 export const anchorOf = (heading) =>
   `#${heading

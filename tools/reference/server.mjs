@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { anchorOf, code, fenced, table } from './markdown.mjs';
+import { anchorOf, code, definitions, fenced, table } from './markdown.mjs';
 
 const PACKAGES = join(import.meta.dirname, '../../packages');
 
@@ -16,22 +16,20 @@ export async function cliPage() {
   const { COMMANDS } = await built('lockd', 'cli/command-table');
   const { EXIT_CODES_HELP } = await built('lockd', 'cli/common/exit-codes');
   const { variableName } = await built('client', 'protocol/index');
-  const flagTable = (flags) =>
-    table(
-      ['Flag', 'Meaning', 'Default', 'Environment variable'],
-      flags.map(({ name, syntax, aliases = [], help, choices, sources, ...flag }) => [
-        [syntax, ...aliases].map(code).join(', '),
-        [
+  const flagList = (flags) =>
+    definitions(
+      flags.map(({ name, syntax, aliases = [], help, choices, sources, ...flag }) => {
+        const spellings = [syntax, ...aliases].map(code).join(', ');
+        const variable = sources.includes('environment') ? ` or ${code(variableName(name))}` : '';
+        const sentences = [
           prose(capitalized(help)),
           choices && `One of ${choices.map(code).join(', ')}`,
+          flag.default && `Default: ${prose(flag.default)}`,
           !sources.includes('file') && sources.length > 1 && 'Not read from the configuration file',
           sources.length === 1 && 'Command line only',
-        ]
-          .filter(Boolean)
-          .join('. '),
-        prose(flag.default ?? ''),
-        sources.includes('environment') ? code(variableName(name)) : '',
-      ]),
+        ];
+        return [`**${spellings}**${variable}`, `${sentences.filter(Boolean).join('. ')}.`];
+      }),
     );
   // The flags that most commands share are listed once.
   const flagsOf = (wanted) => COMMANDS.find(({ name }) => name === wanted).flags;
@@ -47,11 +45,11 @@ export async function cliPage() {
       ]),
     ),
     '## Settings',
-    'A flag takes precedence over its environment variable, and that over its key in the JSON file of `--config`, such as `{"data-dir": "/var/lib/lockd"}`. An empty value means the default, and is an error where that would be unsafe, as for an auth token. A misspelled variable causes a warning.',
+    'Each flag is listed with its environment variable. The flag takes precedence over the variable, and that over its key in the JSON file of `--config`, such as `{"data-dir": "/var/lib/lockd"}`. An empty value means the default, and is an error where that would be unsafe, as for an auth token. A misspelled variable causes a warning.',
     '## Exit codes',
     fenced('text', EXIT_CODES_HELP.replace('Exit codes:', '')),
     '## Connection flags',
-    flagTable(shared),
+    flagList(shared),
     ...COMMANDS.flatMap(({ name, summary, usage, flags = [], details = '', load, ...command }) => {
       const connects = shared.every((flag) => flags.includes(flag));
       const operands = (command.arguments ?? []).map((argument) => argument.split(/ (.*)/));
@@ -62,7 +60,7 @@ export async function cliPage() {
         `${prose(capitalized(summary))}.${connects ? ' Also accepts the [connection flags](#connection-flags).' : ''}`,
         fenced('text', `lockd ${name} ${usage ?? syntax.join(' ')}`),
         ...operands.map(([operand, help]) => help && `${code(operand)}: ${prose(help)}.`),
-        flagTable(flags.filter((flag) => !connects || !shared.includes(flag))),
+        flagList(flags.filter((flag) => !connects || !shared.includes(flag))),
         notes.trim() && fenced('text', notes),
       ];
     }),

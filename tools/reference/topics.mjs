@@ -1,6 +1,53 @@
+/**
+ * The page of each entry point. A page begins with the declarations in `first`, and sorts the others by kind and name.
+ * @type {Record<string, { page: string, title?: string, introduction: string, first?: string[] }>}
+ */
+export const MODULES = {
+  lockd: {
+    page: 'lockd.md',
+    title: 'lockd (embed)',
+    introduction:
+      'The module `lockd` runs the lock service inside your application. Most programs need only [`embed`](#embed), which returns a [client](client/lock-client.md) with `withLock`, `schedule` and all other calls. [Choosing a setup](../start/choosing.md) shows which options your platform needs.',
+    first: ['embed', 'EmbedOptions', 'EmbeddedClient', 'EmbeddedCloseOptions', 'EmbeddedCluster', 'createNode'],
+  },
+  'lockd/client': {
+    page: 'client.md',
+    introduction:
+      'The SDK has the calls for locks, jobs and coordination. You get its client from [`embed`](lockd.md#embed), or from [`connect`](client/connecting.md#connect) if the cluster runs elsewhere. The [guides](../README.md#guides) show how the calls fit together.',
+  },
+  'lockd/fencing': {
+    page: 'fencing.md',
+    introduction:
+      'This module lets a SQL database reject the writes of a process that has lost its lock. The [guide to fencing](../guides/fencing.md) has complete programs.',
+    first: ['sqlFence', 'SqlFenceOptions', 'SqlFence'],
+  },
+  'lockd/redis': {
+    page: 'redis.md',
+    introduction:
+      'This module lets Redlock and similar libraries keep their locks in lockd. See the [guide to migrating](../guides/migrating.md), and the [supported libraries and commands](../reference/redis.md).',
+    first: ['redisForLocks', 'RedisForLocksOptions'],
+  },
+  'lockd/testing': {
+    page: 'testing.md',
+    introduction:
+      'This module gives your tests a cluster in memory, with a virtual clock. The [guide to testing](../guides/testing.md) has complete tests.',
+    first: ['testCluster', 'TestClusterOptions'],
+  },
+  'lockd/service': {
+    page: 'service.md',
+    introduction:
+      'This module has the parts of a node, for use in a simulator. Applications do not need it. The parts open no ports and no data directory: the caller supplies the network, the disk and the clock. See the type declarations for details.',
+  },
+};
+
 /** The pages of the SDK's reference. A declaration goes to the first topic whose pattern matches its name. */
 export const TOPICS = [
-  { page: 'client/connecting.md', title: 'Connecting', names: /^(?:connect$|ConnectOptions|Tls|[eE]ndpoint)/ },
+  {
+    page: 'client/connecting.md',
+    title: 'Connecting',
+    first: ['connect', 'ConnectOptions'],
+    names: /^(?:connect$|ConnectOptions|Tls|[eE]ndpoint)/,
+  },
   {
     page: 'client/lock-client.md',
     title: 'The client',
@@ -9,15 +56,26 @@ export const TOPICS = [
   {
     page: 'client/locks.md',
     title: 'Locks',
+    first: ['AcquireLockOptions', 'HeldLock'],
     names: /^(?:HeldLock|Acquire|Release|LockBody|LockState|TryResult|Busy|Keyed|WebLock|Callback)/,
   },
-  { page: 'client/jobs.md', title: 'Schedules and jobs', names: /^(?:Schedule|ForgetSchedule|Tick|CronJob|Once)/ },
+  {
+    page: 'client/jobs.md',
+    title: 'Schedules and jobs',
+    first: ['ScheduleOptions', 'ScheduledJob', 'Tick'],
+    names: /^(?:(?:Forget|Pause|Resume)?Schedule|Tick|CronJob|Once)/,
+  },
   {
     page: 'client/coordination.md',
     title: 'Semaphores, elections and latches',
     names: /^(?:Semaphore|Permit|Revoke|Election|Candidate|Latch)/,
   },
-  { page: 'client/errors.md', title: 'Errors', names: /Error|ERROR|Reason$|^(?:LockLost|Outcome)$/ },
+  {
+    page: 'client/errors.md',
+    title: 'Errors',
+    first: ['LockdError'],
+    names: /Error|ERROR|Reason$|^(?:LockLost|Outcome)$/,
+  },
   {
     page: 'client/transports.md',
     title: 'Custom transports and clocks',
