@@ -37,6 +37,28 @@ export const SLOWNESS_SCENARIOS: Readonly<Record<string, Scenario>> = {
       }),
   },
 
+  'the voters stall, and a learner dies meanwhile': {
+    instances: 4,
+    async run(fleet) {
+      const { voters, pods, world } = fleet;
+      const learner = pods.find((pod) => !voters.includes(pod));
+      world.in(5_900_000, () => learner?.kill());
+      await stallLeader(fleet);
+      await stallAll(fleet, voters);
+    },
+  },
+
+  'a follower pauses while its writes and those of the leader stall': {
+    instances: 3,
+    run: (fleet) =>
+      keepingSessions(fleet, async () => {
+        const leader = await stallLeader(fleet);
+        const follower = fleet.chance.pick(fleet.pods.filter((pod) => pod !== leader));
+        fleet.world.in(4_000_000, () => follower.thread?.process.stall(1_200_000));
+        await stallAll(fleet, [leader, follower]);
+      }),
+  },
+
   'every write stalls while the clients move to a new leader': {
     instances: 3,
     run: (fleet) =>
@@ -70,8 +92,8 @@ async function stallLeader(fleet: Fleet): Promise<Pod> {
   return leader;
 }
 
-async function stallAll(fleet: Fleet): Promise<void> {
-  const disks = fleet.pods.map(({ volume }) => volume.disk);
+async function stallAll(fleet: Fleet, pods: readonly Pod[] = fleet.pods): Promise<void> {
+  const disks = pods.map(({ volume }) => volume.disk);
   for (const disk of disks) disk?.holdSyncs();
   await fleet.pass(fleet.chance.between(6000, 30_000));
   for (const disk of disks) disk?.releaseSyncs();

@@ -1,11 +1,18 @@
-import { type Hello, PROTOCOL_VERSION, type ServerMessage, type Succession, type Welcome } from '../protocol/index.ts';
+import {
+  type Hello,
+  PROTOCOL_VERSION,
+  type ServerMessage,
+  type Succession,
+  type Welcome,
+  warn,
+} from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 import type { ClusterIdCheck } from './cluster-id-check.ts';
 import { ClusterIdentity } from './cluster-identity.ts';
 import { EndpointResolver, RESOLVE_INTERVAL_MS } from './endpoint-resolver.ts';
 import { FailureDetector, SUSPECT_MS } from './failure-detector.ts';
-import { LastFailure } from './last-failure.ts';
+import { LastFailure, slowWriteText } from './last-failure.ts';
 import type { LeaderRouting } from './leader-routing.ts';
 import { Link, type LinkOwner } from './link.ts';
 import type { Transport } from './transport.ts';
@@ -168,6 +175,11 @@ export class Connector implements LinkOwner {
     return this.#failureDetector.backoff;
   }
 
+  /** See `FailureDetector.isAttachStuck`. */
+  get isAttachStuck(): boolean {
+    return this.#failureDetector.isAttachStuck;
+  }
+
   /** Makes the next request also dial the node again. The first connection that responds is kept. */
   doubt(): void {
     this.#failureDetector.isDoubted = true;
@@ -212,7 +224,9 @@ export class Connector implements LinkOwner {
   }
 
   get #knownCause(): string | undefined {
-    return this.#identity.rollback ?? this.#transport.diagnose?.();
+    const link = this.#link;
+    const isWriting = this.isAttachStuck && link?.silentSinceMs !== undefined && link.welcome?.leader !== null;
+    return this.#identity.rollback ?? (isWriting ? slowWriteText(link) : this.#transport.diagnose?.());
   }
 
   /**
@@ -237,8 +251,7 @@ export class Connector implements LinkOwner {
 
   /** Resets the failure history of a node, because a session was opened or resumed on it. */
   succeeded(link: Link): void {
-    link.hasHadSession = true;
-    this.#failureDetector.backoff = 1;
+    this.#failureDetector.succeeded(link);
     this.#lastFailure.accepted();
     this.#routing.succeeded(link.endpoint);
   }
@@ -246,9 +259,17 @@ export class Connector implements LinkOwner {
   /** Leaves the active connection because a response is missing, and marks its endpoint as failed. */
   timedOut(link: Link, reason: string, now: Instant): void {
     this.#routing.failed(link.endpoint, now.monotonicMs);
-    this.#failureDetector.left(link, now.monotonicMs);
+    this.#noteLeft(link, now);
     if (this.#staysOpen(link)) this.onLinkClosed(link, reason);
     else link.fail(reason);
+  }
+
+  #noteLeft(link: Link, now: Instant): void {
+    const wasStuck = this.isAttachStuck;
+    this.#failureDetector.left(link, now.monotonicMs);
+    if (wasStuck || !this.isAttachStuck) return;
+    const message = `calls wait until the session is opened or resumed: ${slowWriteText(link)}`;
+    warn('LOCKD_SLOW_WRITES', message, { clock: this.#timers.warningClock });
   }
 
   /** Whether a connection that the client leaves can still carry renewals. The sessions close it later. */
@@ -581,7 +602,7 @@ export class Connector implements LinkOwner {
     const isAttaching = link === this.#claim;
     const former = this.#link;
     if (former !== undefined) {
-      this.#failureDetector.left(former, now.monotonicMs);
+      this.#noteLeft(former, now);
       if (!this.#staysOpen(former)) former.leave();
       this.#link = undefined;
       this.#owner.onUnlinked(former, 'moved to another node', now);

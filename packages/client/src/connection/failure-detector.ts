@@ -24,6 +24,7 @@ const PROBES_PER_REDIAL = 3;
 /** The upper bound of the exponential backoff between two probes. */
 const PROBE_MAX_MS = 4000;
 const MAX_BACKOFF = 8;
+const STUCK_MS = 5000;
 
 /**
  * Decides when a connection whose node is silent or has no leader is suspected of failure, when to probe other nodes,
@@ -42,6 +43,10 @@ export class FailureDetector {
    * the session. That needs a log write, and each further attempt would need another.
    */
   backoff = 1;
+  /** When the first of those attempts became overdue. */
+  #slowSinceMs: number | undefined;
+  /** Whether they have been failing for so long that a log write must be stuck. */
+  isAttachStuck = false;
   /** Whether the connection is suspected until its next frame, without waiting for a silence. */
   isDoubted = false;
 
@@ -64,7 +69,19 @@ export class FailureDetector {
   /** Called when the client leaves a connection that is still open. */
   left(link: Link, nowMs: number): void {
     const wasSlow = this.#leaderlessSinceMs === undefined && link.answerDueMs + SUSPECT_MS <= nowMs;
-    if (wasSlow && !link.hasHadSession) this.backoff = Math.min(MAX_BACKOFF, 2 * this.backoff);
+    if (!wasSlow || link.hasHadSession) return;
+    this.backoff = Math.min(MAX_BACKOFF, 2 * this.backoff);
+    // One attempt alone may have met a node that froze after the handshake.
+    this.isAttachStuck = nowMs - (this.#slowSinceMs ?? nowMs) >= STUCK_MS;
+    this.#slowSinceMs ??= link.answerDueMs;
+  }
+
+  /** Called when a session was opened or attached. */
+  succeeded(link: Link): void {
+    link.hasHadSession = true;
+    this.backoff = 1;
+    this.#slowSinceMs = undefined;
+    this.isAttachStuck = false;
   }
 
   /** Called when the connected node announces a leader change. */

@@ -65,7 +65,7 @@ export class LastFailure {
   }
 }
 
-/** Explains why a leader that renews the session does not respond to its requests. */
+/** Explains why a node that completes handshakes or renewals does not respond to requests. */
 export function slowWriteText({ address }: Link): string {
-  return `the leader at ${address} is waiting for a log write. Either a disk is slow, or an application that embeds a node has filled its thread pool: limit how many crypto, zlib and file calls it runs at once`;
+  return `the node at ${address} is waiting for a log write. Either a disk is slow, or an application that embeds a node has filled its thread pool: limit how many crypto, zlib and file calls it runs at once`;
 }

@@ -35,13 +35,12 @@ export class IncomingMessages {
   }
 
   onMessage(link: Link, message: ServerMessage): void {
-    // Session messages are valid only on the active connection.
-    if (link !== this.#core.connector.link) {
-      if (this.#core.sessions.isRenewedOn(link)) this.#onFormerLink(link, message);
-      else this.#onNodeMessage(link, message);
+    const { sessions, timers, connector } = this.#core;
+    // Session messages are valid only on the active connection, and some on the one that still carries the renewals.
+    if (link !== connector.link && !(sessions.isRenewedOn(link) && this.#concernsHeldLocks(message))) {
+      this.#onNodeMessage(link, message);
       return;
     }
-    const { sessions, timers } = this.#core;
     switch (message[TYPE]) {
       case 'granted':
         this.#core.connector.saw(message[REPLY.granted.token]);
@@ -133,28 +132,11 @@ export class IncomingMessages {
     }
   }
 
-  /**
-   * Handles a message on a connection that only carries renewals. Responses are repeated after the next attach. If the
-   * node reports a loss, the renewals stop, so that the holder learns of it within its TTL even without that attach.
-   */
-  #onFormerLink(link: Link, message: ServerMessage): void {
-    const { sessions } = this.#core;
-    switch (message[TYPE]) {
-      case 'renewed':
-        sessions.renewed(link, message[REPLY.renewed.session], message[REPLY.renewed.stamp], false);
-        return;
-      case 'ended':
-        if (sessions.find(message[REPLY.ended.session])?.requests.get(message[REPLY.ended.handle])?.hasHold)
-          link.leave();
-        return;
-      case 'lease-grace':
-        this.#onNodeMessage(link, message);
-        return;
-      case 'goodbye':
-        link.leave();
-        return;
-      default:
-    }
+  /** Whether a message cannot wait for the next attach, after which all responses are repeated. */
+  #concernsHeldLocks(message: ServerMessage): boolean {
+    if (message[TYPE] !== 'ended') return ['renewed', 'wanted', 'session-ended'].includes(message[TYPE]);
+    const session = this.#core.sessions.find(message[REPLY.ended.session]);
+    return session?.requests.get(message[REPLY.ended.handle])?.hasHold === true;
   }
 
   /** Handles messages about the node and the cluster. */

@@ -24,7 +24,7 @@ export const WARNINGS = {
   },
   LOCKD_SLOW_WRITES: {
     meaning:
-      'A call has waited more than 5 seconds for a log write. The session is still renewed, but nothing is granted or released until the write ends. Either a disk is slow, or an application that embeds a node has filled the thread pool of its process.',
+      'A call has waited more than 5 seconds for a log write. Held locks normally survive that, but nothing is granted or released until the write ends. Either a disk is slow, or an application that embeds a node has filled the thread pool of its process.',
     cure: 'Check the disks with `lockd status`. In the application, [limit how many `crypto`, `zlib` and file calls run at once](../reference/embedded.md#a-busy-thread-pool). A larger `UV_THREADPOOL_SIZE` does not help.',
   },
   LOCKD_UNHANDLED_ERROR: {

@@ -231,6 +231,10 @@ export class SessionManager {
     this.#probes.clear();
     this.#renewalLink.detached(now.monotonicMs);
     for (const session of this.all()) session.detached();
+    // Each attach that commits restarts the lease, even if its response never comes. So let lost sessions expire.
+    if (this.#host.connector.isAttachStuck)
+      for (const session of this.#closing)
+        if (session.closing !== undefined) session.end('session-ended', expiredError());
     if (!this.#isBound) return;
     // With `onDisconnect: 'release'`, the server ends the sessions as soon as it notices the closed connection.
     for (const session of this.#closing.splice(0)) session.end('session-ended', expiredError());

@@ -154,12 +154,30 @@ describe('while an attach waits for a log write', () => {
     expect([lock.held, former.isOpen]).toEqual([false, false]);
   });
 
-  test('the renewals end when the former node reports the loss of a lock', async () => {
-    const { world, cluster, lock, former } = await moving();
+  test('a steal that the former node reports aborts that lock at once, and the session lives on', async () => {
+    const { world, cluster, lock, former, events } = await moving();
     const { session, handle } = cluster.holder('held')!;
     former.push(['ended', session, handle, 'stolen']);
-    await world.advance(15_000);
-    expect(lock.held).toBe(false);
+    await world.settle();
+    expect(lock.signal.reason).toMatchObject({ reason: 'stolen' });
+    await world.advance(30_000);
+    expect(events).not.toContain('lost');
+  });
+
+  test('the client warns once, and a timeout names the causes', async () => {
+    const { world, client, emitWarning } = await moving();
+    const trying = outcome(client.tryAcquire('a'));
+    await world.advance(60_000);
+    const causes = expect.stringContaining('thread pool');
+    expect(emitWarning.mock.calls).toEqual([[causes, expect.objectContaining({ code: 'LOCKD_SLOW_WRITES' })]]);
+    expect(trying.error).toMatchObject({ message: causes });
+  });
+
+  test('attaches that commit without a response do not keep a lost session alive', async () => {
+    const { world, cluster } = await holding();
+    cluster.isMute = true;
+    await world.advance(60_000);
+    expect(cluster.holder('held')).toBeUndefined();
   });
 
   test('close() closes the former connection too', async () => {

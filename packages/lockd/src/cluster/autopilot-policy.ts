@@ -1,4 +1,5 @@
 import type { NodeId } from '@lockd/raft';
+import { STALL_REPORT_MS } from '@lockd/raft/node';
 import { type Located, machineWithQuorum, mostSpread, spreadsAsWell } from './failure-domains.ts';
 
 /** Limits and timeouts of the autopilot, which adds, promotes and removes members. Durations are in milliseconds. */
@@ -172,6 +173,8 @@ export function voterWarnings(members: readonly MemberView[]): string[] {
   const warnings = voters.filter(hasFailed).map((voter) => {
     if (voter.silentMs >= AUTOPILOT.failedAfterMs)
       return `voter ${voter.name} does not respond, and one more failure stops the cluster. Restart that instance, or start another one`;
+    if (voter.stalledMs >= AUTOPILOT.failedAfterMs && isQuorumStalled(voters))
+      return `voter ${voter.name} does not complete writes, and nothing is granted until a quorum does. Check its disk, and the thread pool of its application`;
     const trouble = voter.diskFullMs >= AUTOPILOT.failedAfterMs ? 'is full' : 'does not complete writes';
     return `the disk of voter ${voter.name} ${trouble}, and no instance can replace that voter. Repair that disk, or start another instance`;
   });
@@ -187,6 +190,8 @@ function newVoters(view: EmbeddedView): Change | undefined {
   const { leader, ledMs, members } = view;
   if (ledMs < AUTOPILOT.keepVotersMs) return undefined;
   const voters = members.filter(({ isVoter }) => isVoter);
+  // The change would commit only after the stall, when the new voters may be gone and the old ones well again.
+  if (isQuorumStalled(voters)) return undefined;
   const eligible = members
     .filter(isEligible)
     // Prefer current voters, then the leader, then older instances: the newest may run a release that crashes.
@@ -347,6 +352,12 @@ function hasDomain({ failureDomain }: Located): boolean {
 
 function hasFailed({ silentMs, stalledMs, diskFullMs }: MemberView): boolean {
   return Math.max(silentMs, stalledMs, diskFullMs) >= AUTOPILOT.failedAfterMs;
+}
+
+/** Whether stalled writes keep the voters from committing. A leader outlasts that, unlike a silent quorum. */
+function isQuorumStalled(voters: readonly MemberView[]): boolean {
+  const storing = voters.filter(({ silentMs, stalledMs }) => Math.max(silentMs, stalledMs) < STALL_REPORT_MS);
+  return storing.length <= voters.length / 2 && voters.some(({ stalledMs }) => stalledMs >= STALL_REPORT_MS);
 }
 
 function countsTowardSize(member: MemberView): boolean {

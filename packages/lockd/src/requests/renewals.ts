@@ -1,6 +1,7 @@
 import type { NodeId, RaftStatus, ReadRound } from '@lockd/raft';
-import type { TurnSchedule } from '@lockd/raft/node';
+import { type OpenDriver, STALL_REPORT_MS, type TurnSchedule } from '@lockd/raft/node';
 import type { LeaseManager } from '../leases/lease-manager.ts';
+import type { LockTable } from '../lock-table/lock-table.ts';
 import type { AppSender } from '../peers/app-payload.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Reader } from '../support/proposer.ts';
@@ -18,7 +19,9 @@ export interface RenewalDependencies {
   readonly clock: Clock;
   readonly leases: LeaseManager;
   readonly turns: Pick<TurnSchedule, 'wake'>;
-  readonly driver: Reader;
+  readonly driver: Reader & Pick<OpenDriver, 'status' | 'progressOf' | 'pendingWriteMs'>;
+  readonly table: Pick<LockTable, 'attachmentOf'>;
+  readonly electionTimeoutMs: number;
   readonly peers: AppSender;
   readonly sessions: {
     /** Sends the client the acknowledgement of its renewal. */
@@ -86,12 +89,28 @@ export class Renewals {
       if (this.#early.length < GATEWAY_LIMITS.maxEarlyRenewals) this.#early.push({ from, renewals });
       return;
     }
-    const { leases, clock } = this.#dependencies;
+    const { leases, clock, table } = this.#dependencies;
     const nowMs = clock.nowMs();
+    const stuckIndex = this.#stuckIndexOf(from);
     for (let i = 0; i < renewals.length; i += 2) {
-      leases.renewalArrived(renewals[i] as number, renewals[i + 1] as number, nowMs, from);
+      const session = renewals[i] as number;
+      // That node does not learn that the session has attached again, nor of a steal. Its client must go elsewhere.
+      if (stuckIndex !== undefined && (table.attachmentOf(session) ?? 0) > stuckIndex) continue;
+      leases.renewalArrived(session, renewals[i + 1] as number, nowMs, from);
     }
     this.#begin();
+  }
+
+  /** Returns the end of a member's log if its writes have stalled while those of a quorum have not. */
+  #stuckIndexOf(member: NodeId): number | undefined {
+    const { self, driver, electionTimeoutMs } = this.#dependencies;
+    const progress = driver.progressOf(member);
+    if (progress === undefined || progress.stalledMs < STALL_REPORT_MS) return undefined;
+    const stalledMsOf = (voter: NodeId): number =>
+      voter === self ? driver.pendingWriteMs : (driver.progressOf(voter)?.stalledMs ?? 0);
+    const { voters } = driver.status().configuration;
+    const storing = voters.filter((voter) => stalledMsOf(voter) < electionTimeoutMs);
+    return storing.length > voters.length / 2 ? progress.matchIndex : undefined;
   }
 
   onStatus(status: RaftStatus): void {

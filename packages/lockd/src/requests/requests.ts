@@ -32,7 +32,10 @@ export interface RequestsDependencies
   readonly tableBudgetOf: (member: NodeId) => number | undefined;
   readonly leases: LeaseManager;
   readonly turns: Pick<TurnSchedule, 'wake' | 'wakeToSend'>;
-  readonly driver: Pick<OpenDriver, 'propose' | 'requestRead' | 'status' | 'condition'>;
+  readonly driver: Pick<
+    OpenDriver,
+    'propose' | 'requestRead' | 'status' | 'condition' | 'progressOf' | 'pendingWriteMs'
+  >;
   readonly peers: AppSender & { givesLeaseGrace(node: NodeId): boolean };
   readonly addresses: { clientAddressOf(node: NodeId): string | undefined };
   /** Queues a message for every connected client. */

@@ -1,3 +1,4 @@
+import type { LogIndex } from '@lockd/raft';
 import { expect, test } from 'vitest';
 import { GatewayFixture } from '../support/gateway-fixture.ts';
 
@@ -47,5 +48,25 @@ test.each([
     follower.requests.onPeerUp();
     fixture.turn();
     expect(arrived).toEqual(Array(times).fill(session));
+  },
+);
+
+test.each([
+  { stalled: ['n2'], hasAttach: true, acknowledgements: 1 },
+  { stalled: ['n2'], hasAttach: false, acknowledgements: 0 },
+  { stalled: ['n2', 'n3'], hasAttach: false, acknowledgements: 1 },
+])(
+  'a stalled follower renews a session whose last attach it lacks only if no quorum writes (%j)',
+  ({ stalled, hasAttach, acknowledgements }) => {
+    const fixture = new GatewayFixture(['n1', 'n2', 'n3']);
+    const client = fixture.connect('n2');
+    client.send(['open', 1, 'secret', 15_000, 0, null]);
+    fixture.turn();
+    const session = client.all('opened')[0]?.[2] as number;
+    const matchIndex = (hasAttach ? session : session - 1) as LogIndex;
+    for (const name of stalled) fixture.progress.set(name, { matchIndex, stalledMs: 3000 });
+    client.send(['renew', session, 1]);
+    fixture.turn();
+    expect(client.all('renewed')).toHaveLength(acknowledgements);
   },
 );

@@ -7,7 +7,7 @@ import {
   type ServerMessage,
   type Succession,
 } from '@lockd/client/protocol';
-import type { NodeId, ProposeResult, RaftStatus, ReadRound } from '@lockd/raft';
+import type { MemberProgress, NodeId, ProposeResult, RaftStatus, ReadRound } from '@lockd/raft';
 import { type NodeCondition, TurnSchedule } from '@lockd/raft/node';
 import type { Arrival } from '../../src/gateway/authentication.ts';
 import { ClientTokens } from '../../src/gateway/credentials.ts';
@@ -104,6 +104,8 @@ export class FixtureNode {
       requestRead: () => ({ type: 'round', round: fixture.round as ReadRound }) as const,
       status: () => this.status(),
       condition: () => fixture.condition,
+      progressOf: (member: NodeId) => fixture.progress.get(member) as MemberProgress | undefined,
+      pendingWriteMs: 0,
       clusterId: () => (fixture.isFounded ? fixture.clusterId : undefined),
       succession: () => (fixture.isFounded ? fixture.succession : undefined),
     };
@@ -261,6 +263,8 @@ export class GatewayFixture {
   readonly views = new Map<string, Partial<View>>();
   /** Each member's memory budget for the lock table, in bytes. A change takes effect with the node's next `follow`. */
   readonly budgets = new Map<string, number>();
+  /** What the leader knows about the logs of other members. */
+  readonly progress = new Map<string, Pick<MemberProgress, 'matchIndex' | 'stalledMs'>>();
   nextRandom = 1;
   /** The number of the heartbeat round that confirms linearizable reads. */
   round = 1;

@@ -83,14 +83,17 @@ export class Replication {
 
   /**
    * Whether the other voters may have a quorum without this node, of members that pass `isStoring`. A member that is
-   * silent or waits for a snapshot counts too, because the fault may be this node's.
+   * silent or waits for a snapshot counts too, because the fault may be this node's. But a brief silence does not
+   * clear a member whose writes had stalled before.
    */
   mayOthersElect(isStoring: (progress: Progress) => boolean): boolean {
-    const { configuration, nowMs, silenceTimeoutMs } = this.#state;
+    const { configuration, nowMs, silenceTimeoutMs, options } = this.#state;
     const mayVote = (node: NodeId): boolean => {
       const progress = this.#peers.get(node);
       if (progress === undefined) return false;
-      return nowMs - progress.lastHeardMs >= silenceTimeoutMs || progress.state === 'snapshot' || isStoring(progress);
+      const wasStalled = progress.lastHeardMs - progress.lastGainMs >= options.electionTimeoutMs;
+      const silenceMs = wasStalled ? STALL_TIMEOUTS * options.electionTimeoutMs : silenceTimeoutMs;
+      return nowMs - progress.lastHeardMs >= silenceMs || progress.state === 'snapshot' || isStoring(progress);
     };
     return quorumVote(configuration, mayVote) === 'won';
   }

@@ -15,6 +15,14 @@ export const SLOWNESS_BUGS: readonly PlantedBug[] = [
     shownBy: { world: 'embedded', seed: 1, faults: ['every write stalls'] },
   },
   {
+    name: 'votes-move-in-a-stall',
+    what: 'the autopilot replaces voters while no quorum can write',
+    edits: [
+      { module: 'lockd/dist/cluster/autopilot-policy', find: 'if (isQuorumStalled(voters))', replace: 'if (false)' },
+    ],
+    shownBy: { world: 'embedded', seed: 1, faults: ['the voters stall, and a learner dies meanwhile'] },
+  },
+  {
     name: 'renewals-wait-for-attach',
     what: 'a client closes its connection before the session is attached to the next one',
     edits: [
