@@ -237,3 +237,17 @@ test('the last success stays in the one note while a tick is restarted many time
   }
   expect(await notes()).toMatchObject([{ succeeded: Date.parse('2027-03-01T03:00Z') }]);
 });
+
+test('ticks that are lost behind another holder are not blamed on an interrupted run', {
+  tags: 'thorough',
+}, async () => {
+  const { cluster, a, b, connect, schedule, warnings } = await setUp();
+  schedule(a, MINUTELY, untilAborted);
+  await cluster.advance('3s');
+  await cluster.advanceUntil(a.close());
+  const held = b.withLock('job', () => cluster.sleep('125s'));
+  schedule(await connect(), MINUTELY);
+  await cluster.advance('130s');
+  await held;
+  expect(warnings()).toEqual([expect.stringMatching(/GAP .*its tick \S+T03:01.*held or reserved/)]);
+});

@@ -112,6 +112,35 @@ test('a pause during a downtime does not hide the ticks that were lost before it
   expect(warnings()).toEqual([expect.stringMatching(/GAP .*T03:01:00.* to .*T03:04:00.*before its pause/)]);
 });
 
+test.each([
+  ['within', '02T03:30:00', []],
+  ['beyond', '02T15:00:00', [expect.stringMatching(/GAP .*its tick \S+02T03:00.*before its pause/)]],
+])('a tick that is due %s `catchUp` before a pause is reported only if it was lost', async (_, time, expected) => {
+  const { cluster, a, schedule, warnings, pause, jumpTo } = await open();
+  const job = schedule(a, DAILY);
+  await cluster.advance('3s');
+  await job.stop();
+  await jumpTo(time);
+  await pause(2);
+  schedule(a, DAILY);
+  await cluster.advance('4s');
+  expect(warnings()).toEqual(expected);
+});
+
+test('a pause whose end is changed while no instance runs causes no warning', async () => {
+  const { cluster, a, operator, schedule, pause, jumpTo, expectQuiet } = await open();
+  const job = schedule(a, MINUTELY);
+  await cluster.advance('3s');
+  await pause(3600);
+  await job.stop();
+  await jumpTo('01T03:10:10');
+  await cluster.advanceUntil(operator.resumeSchedule('job'));
+  await pause(2);
+  schedule(a, MINUTELY);
+  await cluster.advance('4s');
+  await expectQuiet();
+});
+
 test('the records of a schedule outlast its longest pause by a week', async () => {
   const { cluster, a, schedule, pause, notes } = await open();
   schedule(a, MINUTELY);

@@ -23,7 +23,7 @@ import { checkWait } from '../options/lock-options.ts';
 import type { PauseScheduleOptions, ResumeScheduleOptions } from '../options/schedule-options.ts';
 import { LOCK } from '../results.ts';
 import { lookUp } from './lookup.ts';
-import { endOf, historyOf, listedForMs } from './plan.ts';
+import { endOf, historyOf, listedForMs, MINUTE_MS } from './plan.ts';
 import { iso, type ScheduleParts } from './run.ts';
 
 const MIN_PAUSE_MS = 1000;
@@ -64,12 +64,19 @@ export async function pause(parts: ScheduleParts, name: string, options: PauseSc
     await renewRecords(parts, lock, records, keepMs);
     signal?.throwIfAborted();
     const until = Math.floor(core.timers.now().wallMs) + minHold;
-    const key = noteKey({ type: 'paused', until, since: until - minHold });
+    const key = noteKey({ type: 'paused', until, since: startOfPause(records, until - minHold) });
     await write(parts, lock, key, keepMs);
     await retireNotes(parts, lock, records, key);
     await reserve(parts, lock, minHold);
     return dateOf(until);
   });
+}
+
+/** A pause continues one that has just ended, if no instance has skipped that one's ticks. They would count as lost. */
+function startOfPause(info: NameInfo, nowMs: number): number | undefined {
+  const { paused } = historyOf(info);
+  if (paused === undefined || paused.ended !== undefined) return nowMs;
+  return Math.abs(nowMs - paused.until) < MINUTE_MS ? paused.since : nowMs;
 }
 
 /** Commits the pause. As the last step, it leaves no reservation without its records if the caller is killed. */

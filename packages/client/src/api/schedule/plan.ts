@@ -85,7 +85,7 @@ export function decide(situation: Situation): Decision | undefined {
     : { type: 'missed', scheduledAt };
 }
 
-function isInTime(tick: number, { nowMs, catchUpMs }: Situation): boolean {
+export function isInTime(tick: number, { nowMs, catchUpMs }: Situation): boolean {
   return nowMs - tick <= Math.max(catchUpMs, ON_TIME_MS);
 }
 

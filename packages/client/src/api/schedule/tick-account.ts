@@ -5,6 +5,7 @@ import {
   type Decision,
   firstOpenTick,
   gapOf,
+  isInTime,
   MAX_CRASHES,
   MINUTE_MS,
   mayHaveLostTick,
@@ -15,6 +16,7 @@ import {
 import { iso, type Schedule, warnOfSchedule } from './run.ts';
 
 const CHECK_WORK = 'check whether the job has work left from that period';
+const HELD = 'its lock was held or reserved, for example by runNow() or a crashed process';
 
 /** What `onError` gets. `what` completes the warning that replaces a missing `onError`. */
 export interface Failure {
@@ -55,10 +57,12 @@ export class TickAccount {
       this.#report(
         'LOCKD_SCHEDULE_GAP',
         gap,
-        `${causeOfGap(gap, situation)}. Only the latest tick is made up: ${CHECK_WORK}`,
+        `${causeOfGap(gap, situation)}. Only the latest tick can be made up: ${CHECK_WORK}`,
       );
     const unfinished = unfinishedTick(ticks, nowMs);
-    if (unfinished !== undefined)
+    // A run that `close()` has interrupted has reported its own ticks, so the rest were lost behind another holder.
+    if (unfinished?.state === 'interrupted') this.#report('LOCKD_SCHEDULE_GAP', superseded, `${HELD}: ${CHECK_WORK}`);
+    else if (unfinished !== undefined)
       this.#report(
         'LOCKD_SCHEDULE_LONG_RUN',
         superseded,
@@ -92,12 +96,15 @@ export class TickAccount {
         this.#report('LOCKD_SCHEDULE_GAP', range, `${cause}: ${CHECK_WORK}`);
     };
     const first = firstOpenTick(situation);
-    // The latest tick at the start of the pause could still have run, so it belongs to the pause.
-    if (since !== undefined)
+    if (since !== undefined) {
+      // The latest tick at the start of the pause belongs to the pause if it could still have run.
+      const due = times.latest(since);
+      const lost = isInTime(due, { ...situation, nowMs: since }) ? times.latest(due - 1) : due;
       report(
-        { first, last: Math.min(last, times.latest(times.latest(since) - 1)) },
+        { first, last: Math.min(last, lost) },
         'no instance was running or could get its lock before its pause began',
       );
+    }
     report(
       { first: Math.max(first, times.next(until)), last },
       'its lock was still unavailable after the end of its pause, as after an outage',
@@ -146,8 +153,7 @@ export class TickAccount {
 
 /** An instance has evidence only for the time since its own start. */
 function causeOfGap({ first }: TickRange, { times, tickAtStart, nowMs, queuedAt = nowMs }: Situation): string {
-  if (queuedAt < times.next(first))
-    return 'its lock was held or reserved, for example by runNow() or a crashed process';
+  if (queuedAt < times.next(first)) return HELD;
   if (first <= tickAtStart) return 'no instance was running or could get its lock';
   return 'this instance was running, but could not get its lock, for example in an outage of the cluster or a pause of the process';
 }
