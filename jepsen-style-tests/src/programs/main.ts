@@ -1,6 +1,7 @@
 /** The entry point of `npm run programs`, which tests the SDK with random programs from `sim/service/mixed`. */
 import { parseArgs } from 'node:util';
 import { wallMs } from '../clock.ts';
+import { hideWarningsOfFaults } from '../sim/failure.ts';
 import { checkSeed, PROGRAMS_PER_SEED } from '../sim/service/mixed/check-seed.ts';
 
 const USAGE = `Runs generated programs over the public SDK on lockd/testing, and shrinks the first one that fails.
@@ -30,6 +31,7 @@ async function main(): Promise<number> {
   const first = numberOf('seed') ?? startMs % 1_000_000_000;
   const untilMs = startMs + 1000 * (numberOf('seconds') ?? (values.seed === undefined ? 60 : 0));
   const settings = { level: numberOf('level'), limitMs: 1000 * (numberOf('shrink-seconds') ?? 60) };
+  hideWarningsOfFaults();
   let seed = first;
   let failure: string | undefined;
   do failure = await checkSeed(seed++, settings);

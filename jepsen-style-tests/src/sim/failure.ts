@@ -28,9 +28,21 @@ function commit(): string {
   }
 }
 
-/** Keeps the warnings that injected faults are meant to cause from burying a failure. */
+const EXPECTED_WARNINGS: readonly (string | undefined)[] = [
+  'LOCKD_LEADER_RESTARTS',
+  'LOCKD_LEADER_RETURNED',
+  'LOCKD_LOST',
+  'LOCKD_RESULT_UNRECORDED',
+  'LOCKD_SCHEDULE_GAP',
+  'LOCKD_SCHEDULE_LONG_RUN',
+  'LOCKD_SCHEDULE_REPLACED',
+  'LOCKD_SLOW_WRITES',
+  'LOCKD_WEB_LOCK_LOST',
+];
+
+/** Keeps the warnings that injected faults and random programs are meant to cause from burying a failure. */
 export function hideWarningsOfFaults(): void {
   process.removeAllListeners('warning').on('warning', ({ code, message }: NodeJS.ErrnoException) => {
-    if (code !== 'LOCKD_SLOW_WRITES') process.stderr.write(`[${code}] ${message}\n`);
+    if (!EXPECTED_WARNINGS.includes(code)) process.stderr.write(`[${code}] ${message}\n`);
   });
 }
