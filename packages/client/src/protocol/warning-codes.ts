@@ -120,8 +120,8 @@ export const WARNINGS = {
   // One machine
   LOCKD_SHARED_PORT: {
     meaning:
-      'Two applications use the default port, or two checkouts of one application use the same port. They share locks, schedules and `once` records. Two folders count as two checkouts if their git working trees or their values of `NODE_ENV` differ. Clones in one folder named `releases` count as one working tree.',
-    cure: 'Give each its own `port`.',
+      'Two applications use the default port, or two checkouts of one application use the same port. They share locks, schedules and `once` records. Two folders with the same package name and `prefix` count as two checkouts once they have run side by side for 30 minutes, which is longer than a deploy. They count at once if both have used the port within an hour, and their values of `NODE_ENV` differ, unless they are in one git working tree. Two working trees also count at once if `NODE_ENV` is unset, `development` or `test`.',
+    cure: 'Give each its own `port`. If your deploys clone each release with git, set `NODE_ENV=production`.',
   },
   LOCKD_CLUSTER_ID: {
     meaning: 'The file with the cluster ID was missing or wrong.',

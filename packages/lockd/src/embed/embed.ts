@@ -64,7 +64,7 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
     const settings = { ...given, dataDir: await makeDirectory(await chooseDirectory(given), given) };
     if (settings.peers.type === 'kubernetes')
       (await import('./app-thread/several-machines/in-pod.ts')).noteSessionTtl(settings.dataDir, session.sessionTtl);
-    reference = await referenceInstance(settings, () => startInstance(settings));
+    reference = await referenceInstance(settings, () => startInstance(settings, session.prefix));
     life = releasesOnCrash ? await lifeFor(settings) : undefined;
     return await connectTo(reference, session, settings.log, life);
   } catch (error) {
@@ -75,9 +75,9 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
   }
 }
 
-async function startInstance(settings: InstanceSettings): Promise<Instance> {
+async function startInstance(settings: InstanceSettings, prefix: string | undefined): Promise<Instance> {
   const { peers } = settings;
-  if (peers.type === 'this-machine') return ThisMachine.start(settings, realClock);
+  if (peers.type === 'this-machine') return ThisMachine.start(settings, realClock, prefix);
   // Imported on demand, so that a short script with `peers: 'this-machine'` does not pay for loading it.
   const [{ Clustered }, { realMachine }] = await Promise.all([
     import('./app-thread/several-machines/clustered.ts'),

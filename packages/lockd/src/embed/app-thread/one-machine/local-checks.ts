@@ -1,15 +1,8 @@
-/**
- * Detects two mistakes with `peers: 'this-machine'`: replicas that do not share their locks, and two
- * applications or checkouts that share one set of locks.
- */
+/** Detects replicas that do not share their locks, with `peers: 'this-machine'`. */
 
-import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path';
-import { printableJson, type WarningCode, warnOnce } from '@lockd/client/protocol';
+import type { WarningCode } from '@lockd/client/protocol';
 import { ConfigurationError } from '../../../config/config.ts';
-import { THIS_MACHINE_PORT } from '../../discovery/peers.ts';
 import type { Mount } from '../container.ts';
-import { recordOnce } from '../directory.ts';
 import type { InstanceSettings } from '../options.ts';
 
 const USE_CONNECT = "run a standalone cluster, and call connect from 'lockd/client' instead of embed";
@@ -140,85 +133,4 @@ function isCurrent({ variable }: Platform): boolean {
 
 function describePlatform({ variable, name, remedy }: Platform): string {
   return `${variable} is set, so this process runs on ${name}, and ${SEPARATE}. For replicas, ${remedy}`;
-}
-
-/** Warns if another application, or another checkout of this one, uses the directory. Throws file system errors. */
-export function warnOfOtherApplication({ dataDir, port }: InstanceSettings): void {
-  const application = nearest(process.cwd(), packageIn);
-  if (application === undefined) return;
-  const { name, folder } = application;
-  // Applications that set the same port share it on purpose. Checkouts have the same port because they have one source.
-  const first = port === THIS_MACHINE_PORT ? recordOnce(dataDir, 'application', name) : name;
-  if (first !== name)
-    return warnOnce(
-      'LOCKD_SHARED_PORT',
-      `${printableJson(name)} shares its locks and \`once\` records with ${printableJson(first)}, because both use the default port ${port}. Give each application its own \`port\`. If the package was renamed, delete ${join(dataDir, 'application')}`,
-    );
-  const own = { name, folder, root: nearest(folder, checkoutAt), environment: process.env['NODE_ENV'] || undefined };
-  const other = otherCheckout(dataDir, own);
-  if (other !== undefined)
-    warnOnce(
-      'LOCKD_SHARED_PORT',
-      `${printableJson(name)} in ${describeCheckout(own)} shares its locks, schedules and \`once\` records with its checkout in ${describeCheckout(other)}, because both use the port ${port}. Give each checkout its own \`port\`, and its own \`dataDir\` if that is set. If this one replaces the other, delete ${join(dataDir, CHECKOUT_FILE)}`,
-    );
-}
-
-const CHECKOUT_FILE = 'checkout.json';
-
-interface Checkout {
-  readonly name: string;
-  /** The folder of package.json. It proves nothing by itself, because a deploy may change it. */
-  readonly folder: string;
-  readonly root?: string | undefined;
-  readonly environment?: string | undefined;
-}
-
-/** Returns the recorded checkout if it still exists and is not this one. Otherwise records this one. */
-function otherCheckout(dataDir: string, own: Checkout): Checkout | undefined {
-  try {
-    const text = recordOnce(dataDir, CHECKOUT_FILE, JSON.stringify(own));
-    const recorded = JSON.parse(text) as Checkout;
-    const isPresent = packageIn(recorded.folder)?.name === recorded.name;
-    if (isPresent && recorded.name !== own.name) return undefined;
-    const differs = (key: 'root' | 'environment'): boolean =>
-      own[key] !== undefined && recorded[key] !== undefined && own[key] !== recorded[key];
-    if (isPresent && recorded.folder !== own.folder && (differs('root') || differs('environment'))) return recorded;
-    // A script that is started by hand often lacks NODE_ENV.
-    const latest = JSON.stringify({
-      ...own,
-      environment: own.environment ?? (isPresent ? recorded.environment : undefined),
-    });
-    if (latest !== text) {
-      rmSync(join(dataDir, CHECKOUT_FILE), { force: true });
-      recordOnce(dataDir, CHECKOUT_FILE, latest);
-    }
-  } catch {
-    // The file only serves this warning, so a full disk or a damaged file must not prevent the start.
-  }
-  return undefined;
-}
-
-function describeCheckout({ folder, environment }: Checkout): string {
-  return environment === undefined ? folder : `${folder} (NODE_ENV=${environment})`;
-}
-
-/** The clones in one folder `releases` count as one checkout, because some deploy tools clone each release. */
-function checkoutAt(folder: string): string | undefined {
-  if (!existsSync(join(folder, '.git'))) return undefined;
-  return basename(dirname(folder)) === 'releases' ? dirname(folder) : folder;
-}
-
-function packageIn(folder: string): Pick<Checkout, 'name' | 'folder'> | undefined {
-  try {
-    const { name } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { readonly name?: unknown };
-    return typeof name === 'string' && name.trim() !== '' ? { name: name.trim(), folder } : undefined;
-  } catch {
-    // This folder has no readable package.json.
-    return undefined;
-  }
-}
-
-/** Returns the first result of `find` for `folder` and the folders above it. */
-function nearest<Found>(folder: string, find: (folder: string) => Found | undefined): Found | undefined {
-  return find(folder) ?? (dirname(folder) === folder ? undefined : nearest(dirname(folder), find));
 }

@@ -30,7 +30,8 @@ import type { InstanceSettings } from '../options.ts';
 import type { Instance, InstanceStatus } from '../shared-instance.ts';
 import { NO_SESSION } from '../shared-instance.ts';
 import { startMarker } from '../start-marker.ts';
-import { type ReplicaWarning, replicaWarnings, warnOfOtherApplication } from './local-checks.ts';
+import { type ReplicaWarning, replicaWarnings } from './local-checks.ts';
+import { warnOfOtherApplication, watchCheckouts } from './shared-port.ts';
 
 const HOST = '127.0.0.1';
 /** Timeout for a response from the node. */
@@ -67,6 +68,7 @@ export class ThisMachine implements Instance {
   #unansweredSinceMs: number | undefined;
   /** Why the last handshake failed, unless the client gave up on it. */
   #dialFailure: string | undefined;
+  #unwatchCheckouts: (() => void) | undefined;
 
   private constructor(settings: InstanceSettings, identity: LocalIdentity, clock: Clock) {
     this.#settings = settings;
@@ -99,7 +101,7 @@ export class ThisMachine implements Instance {
   }
 
   /** Hosts the node unless another process does. Rejects with a {@link NodeStartError} for a local fault. */
-  static async start(settings: InstanceSettings, clock: Clock): Promise<ThisMachine> {
+  static async start(settings: InstanceSettings, clock: Clock, prefix = ''): Promise<ThisMachine> {
     let identity: LocalIdentity;
     try {
       identity = ensureIdentity(settings.dataDir);
@@ -127,6 +129,7 @@ export class ThisMachine implements Instance {
       // A locked directory is not an error: another process hosts the node, although it may be frozen or stopping.
       if (!isDirectoryLocked(error)) throw error;
     }
+    instance.#unwatchCheckouts = await watchCheckouts(settings, prefix, clock);
     return instance;
   }
 
@@ -215,6 +218,7 @@ export class ThisMachine implements Instance {
   }
 
   async stop(): Promise<void> {
+    this.#unwatchCheckouts?.();
     await this.#election.stop();
     await this.#stopNode('the hosting process has closed its last client');
   }

@@ -7,11 +7,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { lockd, neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import {
-  refuseOrchestrator,
-  replicaWarnings,
-  warnOfOtherApplication,
-} from '../../../../src/embed/app-thread/one-machine/local-checks.ts';
+import { refuseOrchestrator, replicaWarnings } from '../../../../src/embed/app-thread/one-machine/local-checks.ts';
+import { warnOfOtherApplication } from '../../../../src/embed/app-thread/one-machine/shared-port.ts';
 import { parseOptions } from '../../../../src/embed/app-thread/options.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../../../src/index.ts';
 import { builtPackage, PACKAGE } from '../../../support/embedded.ts';

@@ -7,10 +7,8 @@ import type { Connection, LockClient, NodeStatus } from '@lockd/client';
 import { neighbouringPorts, until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { defaultDataDir, ensureIdentity, readIdentity } from '../../../../src/embed/app-thread/directory.ts';
-import {
-  refuseOrchestrator,
-  warnOfOtherApplication,
-} from '../../../../src/embed/app-thread/one-machine/local-checks.ts';
+import { refuseOrchestrator } from '../../../../src/embed/app-thread/one-machine/local-checks.ts';
+import { warnOfOtherApplication } from '../../../../src/embed/app-thread/one-machine/shared-port.ts';
 import { ThisMachine } from '../../../../src/embed/app-thread/one-machine/this-machine.ts';
 import { parseOptions } from '../../../../src/embed/app-thread/options.ts';
 import { portSocketEnds } from '../../../../src/embed/thread-bridge/port-socket.ts';
@@ -314,53 +312,6 @@ describe('mistakes', () => {
       warnOfOtherApplication(parseOptions({ peers: 'this-machine', dataDir, port }).settings);
     }
     expect(warnings).toEqual([expect.stringMatching(/^"blog" .* with "shop"/)]);
-  });
-});
-
-describe.each([undefined, 7000])('folders of one application on the port %s', (port) => {
-  function setUp() {
-    const [root, dataDir, warnings] = [temporaryDirectory(), temporaryDirectory(), processWarnings()];
-    /** Takes the folder, `git` or `copy`, and optionally NODE_ENV. */
-    const startIn = (description: string): void => {
-      const [name = '', kind, environment] = description.split(' ');
-      const folder = join(root, name, 'server');
-      fs.mkdirSync(folder, { recursive: true });
-      writeFileSync(join(folder, 'package.json'), '{ "name": "shop" }');
-      if (kind === 'git') writeFileSync(join(root, name, '.git'), '');
-      vi.stubEnv('NODE_ENV', environment);
-      vi.spyOn(process, 'cwd').mockReturnValue(folder);
-      warnOfOtherApplication(parseOptions({ peers: 'this-machine', dataDir, port }).settings);
-    };
-    return { root, record: join(dataDir, 'checkout.json'), warnings, startIn };
-  }
-
-  test.each([
-    ['two working trees', 1, ['a git', 'b git', 'b git', 'a git']],
-    ['a working tree inside another', 1, ['a git', 'a/trees/b git']],
-    ['staging beside production', 1, ['a copy production', 'a copy', 'b copy staging']],
-    ['the releases of two sites', 1, ['a/releases/1 git', 'b/releases/1 git']],
-    ['a deploy and a rollback', 0, ['v1 copy production', 'v2 copy production', 'v2 copy', 'v1 copy production']],
-    ['a clone for each release', 0, ['releases/1 git', 'releases/2 git']],
-    ['a build inside its working tree', 0, ['a git', 'a/build copy']],
-    ['another NODE_ENV in one folder', 0, ['a git development', 'a git production']],
-  ])('%s: %i warnings', (_, count, starts) => {
-    const { warnings, startIn } = setUp();
-    for (const start of starts) startIn(start);
-    expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^"shop" in .* with its checkout in /)));
-  });
-
-  test.each(['folder', 'record'])('a checkout replaces one whose %s was deleted', (what) => {
-    const { root, record, warnings, startIn } = setUp();
-    startIn('a git');
-    fs.rmSync(what === 'folder' ? join(root, 'a') : record, { recursive: true });
-    for (const start of ['b git', 'c git']) startIn(start);
-    expect(warnings).toEqual([including(`its checkout in ${join(root, 'b')}`)]);
-  });
-
-  test.each(['', '{', 'null'])('the damaged record %j does not prevent the start', (text) => {
-    const { record, startIn } = setUp();
-    writeFileSync(record, text);
-    expect(() => startIn('a git')).not.toThrow();
   });
 });
 

@@ -1,0 +1,121 @@
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test, vi } from 'vitest';
+import { warnOfOtherApplication, watchCheckouts } from '../../../../src/embed/app-thread/one-machine/shared-port.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { including, processWarnings, temporaryDirectory } from '../../helpers.ts';
+
+function setUp() {
+  const [root, dataDir, warnings] = [temporaryDirectory(), temporaryDirectory(), processWarnings()];
+  const clock = new FakeClock();
+  /** Takes the folder, `git` or `copy`, and optionally NODE_ENV. Resolves with a function that ends the process. */
+  const startIn = (description: string, { name = 'shop', prefix = '' } = {}): Promise<() => void> => {
+    const [path = '', kind, environment] = description.split(' ');
+    const folder = join(root, path, 'server');
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, 'package.json'), JSON.stringify({ name }));
+    if (kind === 'git') writeFileSync(join(root, path, '.git'), '');
+    vi.stubEnv('NODE_ENV', environment);
+    vi.spyOn(process, 'cwd').mockReturnValue(folder);
+    return watchCheckouts({ dataDir, port: 7000 }, prefix, clock);
+  };
+  const pass = async (minutes: number): Promise<void> => {
+    for (let minute = 0; minute < minutes; minute++) {
+      clock.freeze(60_000);
+      while (clock.waitMs === 0) await Promise.resolve(clock.takeTimer(clock.nowMs())?.callback());
+    }
+  };
+  return { root, dataDir, records: join(dataDir, 'checkouts'), warnings, startIn, pass };
+}
+
+test.each([
+  ['two working trees', 1, ['a git', 'b git', 'b git']],
+  ['two development servers', 1, ['a git development', 'b git development']],
+  ['a working tree inside another', 1, ['a git', 'a/trees/b git']],
+  ['a working tree beside production', 1, ['a git production', 'b git']],
+  ['staging beside production', 1, ['a copy production', 'b copy staging']],
+  ['a script without NODE_ENV in a new release', 0, ['v1 copy production', 'v2 copy']],
+  ['a build inside its working tree', 0, ['a git development', 'a/build copy production']],
+  ['another NODE_ENV in one folder', 0, ['a copy development', 'a copy production']],
+])('%s: %i warnings at the start', async (_, count, starts) => {
+  const { warnings, startIn } = setUp();
+  for (const start of starts) await startIn(start);
+  expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^"shop" in .* with its checkout in /)));
+});
+
+const DEPLOYED = ['copy', 'copy production', 'git production', 'git staging'];
+
+test.each(DEPLOYED)('slow deploys, a rollback and a failed deploy (%s) cause no warning', async (kind) => {
+  const { records, warnings, startIn, pass } = setUp();
+  let stopOld = await startIn(`v1 ${kind}`);
+  for (const release of ['v2', 'v1', 'v3']) {
+    await pass(40);
+    const stop = await startIn(`${release} ${kind}`);
+    await pass(29);
+    stopOld();
+    stopOld = stop;
+  }
+  (await startIn(`v4 ${kind}`))();
+  await pass(70);
+  expect([warnings, readdirSync(records).length]).toEqual([[], 1]);
+});
+
+test.each(DEPLOYED)('two folders (%s) that keep running warn once each', async (kind) => {
+  const { warnings, startIn, pass } = setUp();
+  for (const folder of ['live', 'staging']) await startIn(`${folder} ${kind}`);
+  await pass(60);
+  expect(warnings).toEqual(Array(2).fill(including('side by side for 30 minutes')));
+});
+
+test.each([{ prefix: 'staging/' }, { name: 'worker' }])(
+  'a folder with %j is no checkout, and hides none',
+  async (other) => {
+    const { root, warnings, startIn, pass } = setUp();
+    await startIn('a git', other);
+    await startIn('b git');
+    await pass(40);
+    await startIn('c git');
+    expect(warnings).toEqual([including(`its checkout in ${join(root, 'b')}`)]);
+  },
+);
+
+test('two checkouts that start at the same moment warn', async () => {
+  const { warnings, startIn } = setUp();
+  await Promise.all([startIn('a git'), startIn('b git')]);
+  expect(warnings).not.toEqual([]);
+});
+
+test.each(['deleted', 'unused'])('a checkout replaces one that is %s', async (fate) => {
+  const { root, warnings, startIn, pass } = setUp();
+  (await startIn('a git'))();
+  if (fate === 'deleted') rmSync(join(root, 'a'), { recursive: true });
+  else await pass(61);
+  await startIn('b git');
+  expect(warnings).toEqual([]);
+});
+
+test.each(['', '{', 'null'])('the damaged record %j does not disable the warning', async (text) => {
+  const { records, warnings, startIn } = setUp();
+  await startIn('a git');
+  writeFileSync(join(records, '0'), text);
+  await startIn('b git');
+  expect(warnings).toHaveLength(1);
+});
+
+test('a deleted data directory stays deleted', async () => {
+  const { dataDir, startIn, pass } = setUp();
+  await startIn('a git');
+  rmSync(dataDir, { recursive: true });
+  await pass(5);
+  expect(existsSync(dataDir)).toBe(false);
+});
+
+test('a deleted working directory does not prevent the start', async () => {
+  const settings = { dataDir: temporaryDirectory(), port: 7100 };
+  vi.spyOn(process, 'cwd').mockImplementation(() => {
+    throw new Error('ENOENT');
+  });
+  warnOfOtherApplication(settings);
+  await watchCheckouts(settings, '', new FakeClock());
+  expect(readdirSync(settings.dataDir)).toEqual([]);
+});
