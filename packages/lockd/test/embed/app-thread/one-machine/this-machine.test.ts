@@ -246,7 +246,7 @@ describe('status', () => {
     dial(instance);
     await until('the handshake to fail', () => calls.length > 0);
     clock.advance(2000);
-    expect(instance.target.transport.diagnose?.()).toMatch(/^cannot connect .*(hang up|ECONNRESET|EPIPE)/);
+    expect(instance.target.transport.diagnose?.()).toMatch(/^cannot connect .*(without a response|ECONNRESET|EPIPE)/);
     expect(mock).not.toHaveBeenCalled();
   });
 
