@@ -6,6 +6,8 @@ import { createHistory, longestGapMs, readHistory, sharedNowMs, violationsIn } f
 
 export const APPLICATION_PROGRAM: string = join(import.meta.dirname, '../../dist/embedded/application-process.js');
 export const DEADLINE_MS = 60_000;
+/** Dozens of processes may start together, and copy a large table on a few cores. */
+const START_MS = 300_000;
 /** How long the load runs before and after a measured event, such as a deploy. */
 const MARGIN_MS = 1000;
 
@@ -71,7 +73,7 @@ export class Application {
 
   /** Waits until the child process reports that it can acquire locks. Rejects if the process exits first. */
   async ready(child: Child): Promise<void> {
-    await waitUntil(`process ${child.pid}`, () => child.stdout !== '' || !child.isRunning, DEADLINE_MS, 10);
+    await waitUntil(`process ${child.pid}`, () => child.stdout !== '' || !child.isRunning, START_MS, 10);
     if (!child.isRunning) throw new Error(`a process has ended:\n${tailOf(child.logFile)}`);
   }
 

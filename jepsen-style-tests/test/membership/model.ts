@@ -79,6 +79,7 @@ const STARTED = {
 } as const;
 const EXITED = { life: 'gone', leads: false, silence: 'noticed' } as const;
 
+const startOf = (isNew: boolean): number => (isNew ? 60_000 : 0);
 const isMember = ({ role }: Instance): boolean => role !== 'spare' && role !== 'applicant';
 const isVoter = ({ role }: Instance): boolean => role === 'voter';
 const isAlive = ({ life }: Instance): boolean => life !== 'gone';
@@ -177,7 +178,7 @@ export class Model {
   }
 
   #viewOf({ instances, isLeaderNew, wasFull }: State): MembershipPolicy.EmbeddedView | undefined {
-    const { failedAfterMs, removeAfterMs, shrinkAfterMs, sparesMs, keepVotersMs } = this.#policy.AUTOPILOT;
+    const { failedAfterMs, removeAfterMs, shrinkAfterMs, sparesMs, calmMs } = this.#policy.AUTOPILOT;
     const leader = instances.find(({ leads }) => leads);
     if (leader === undefined) return undefined;
     const silentMs = { none: 0, noticed: 500, failed: failedAfterMs, expired: removeAfterMs };
@@ -185,7 +186,7 @@ export class Model {
     return {
       mode: 'embedded',
       leader: leader.name,
-      ledMs: isLeaderNew ? 0 : keepVotersMs,
+      ledMs: isLeaderNew ? 0 : calmMs,
       wasFull,
       keepsVoters: this.#rollout.minVoters === 3,
       applicants: instances.filter(({ role }) => role === 'applicant').map((each) => this.#applicantOf(each)),
@@ -197,13 +198,13 @@ export class Model {
         stalledMs: 0,
         diskFullMs: 0,
         leavingMs: leavingMs[wait],
-        startedMs: Number(isNew),
+        startedMs: startOf(isNew),
       })),
     };
   }
 
   #applicantOf({ name, isNew }: Instance): MembershipPolicy.Applicant {
-    return { name, startedMs: this.#rollout.isRollback ? undefined : Number(isNew) };
+    return { name, startedMs: this.#rollout.isRollback ? undefined : startOf(isNew) };
   }
 
   /** The orchestrator also replaces an instance that has crashed. */
@@ -290,7 +291,8 @@ export class Model {
   }
 
   *#leaderSteps(state: State, view: MembershipPolicy.EmbeddedView): Generator<Step> {
-    if (state.isLeaderNew) yield this.#stepTo('second', 'keepVotersMs passes', { ...state, isLeaderNew: false });
+    if (state.isLeaderNew)
+      yield this.#stepTo('second', 'the leader is no longer new', { ...state, isLeaderNew: false });
     if (state.wasFull && view.members.length < this.#policy.AUTOPILOT.fullSize)
       yield this.#stepTo('sparesMs', 'the cluster no longer counts as full', { ...state, wasFull: false });
     if (state.change === 'proposed')

@@ -15,6 +15,10 @@ export const AUTOPILOT = {
   sparesMs: 3000,
   /** A learner that has not caught up for this long no longer delays the admission of others. */
   copyMs: 30_000,
+  /** Instances that started within this time are not worth a change of voters for their age. */
+  sameAgeMs: 1000,
+  /** A new leader moves no vote for its age for this long. Overloaded leavers need seconds to reach it. */
+  calmMs: 10_000,
   /**
    * Hard limit on members. Unresponsive members do not count toward `targetSize`, so a crash loop could otherwise add
    * members without end.
@@ -41,6 +45,8 @@ export interface MemberView extends Located {
   readonly isVoter: boolean;
   /** Whether the member is responsive and caught up, and its disk works and has room. */
   readonly isHealthy: boolean;
+  /** Whether it has yet to apply much of the log. It could vote, but not lead. Default false. */
+  readonly isApplying?: boolean | undefined;
   readonly silentMs: number;
   /** For how long the member has responded to the leader without storing new log entries. */
   readonly stalledMs: number;
@@ -142,7 +148,7 @@ export function isSurplus(applicant: Applicant, ahead: readonly Applicant[], mem
  * orchestrator that stops one old instance for each ready one would otherwise stop the voters during those copies.
  */
 export function awaitsCopies(applicant: Applicant, members: readonly MemberView[]): boolean {
-  return isAmongNewest(applicant, members.filter(isEligible));
+  return isAmongNewest(applicant, members.filter(canLead));
 }
 
 /** An instance that started at the same time counts as newer, so that two such instances never displace each other. */
@@ -199,11 +205,15 @@ function newVoters(view: EmbeddedView): Change | undefined {
       (one, other) =>
         Number(other.isVoter) - Number(one.isVoter) ||
         Number(other.name === leader) - Number(one.name === leader) ||
+        Number(canLead(other)) - Number(canLead(one)) ||
         one.startedMs - other.startedMs,
     );
   const isIntact = voters.length === AUTOPILOT.voters && !voters.some((voter) => isLeaving(voter) || hasFailed(voter));
-  if (isIntact) return betterSpread(eligible) ?? olderQuorum(view, eligible);
+  const able = eligible.filter(canLead);
+  if (isIntact) return betterSpread(able) ?? olderQuorum(view, able);
   if (view.wasFull === true && awaitsOtherLeavers(voters)) return undefined;
+  if (able.length >= AUTOPILOT.voters) return withVoters(mostSpread(able, AUTOPILOT.voters));
+  // A member that is still applying the log can delay the next election, but it saves the data.
   if (eligible.length >= AUTOPILOT.voters) return withVoters(mostSpread(eligible, AUTOPILOT.voters));
   if (keepsThreeVoters(view) && voters.some(isLeaving) && !voters.every(hasFailed))
     return partialHandover(voters, eligible);
@@ -268,21 +278,24 @@ function betterSpread(eligible: readonly MemberView[]): Change | undefined {
 
 /**
  * Moves a vote to a learner that is older than a quorum of the voters. The newest instances get the votes if all other
- * members of a large fleet stop together, and their release may yet crash. The leader stays a voter.
+ * members of a large fleet stop together, and their release may yet crash. The leader stays if the spread allows.
  */
-function olderQuorum({ leader, members, wasFull }: EmbeddedView, eligible: readonly MemberView[]): Change | undefined {
-  const voters = eligible.filter(({ isVoter }) => isVoter);
-  if (wasFull !== true || voters.length < AUTOPILOT.voters || members.some(isLeaving)) return undefined;
-  for (const learner of eligible.filter(({ isVoter }) => !isVoter)) {
-    const newer = voters.filter(({ startedMs }) => startedMs > learner.startedMs);
-    if (newer.length < AUTOPILOT.voters / 2) continue;
-    const swapped = newer
-      .filter(({ name }) => name !== leader)
-      .map((replaced) => voters.map((voter) => (voter === replaced ? learner : voter)))
-      .findLast((next) => spreadsAsWell(next, voters));
-    if (swapped !== undefined) return withVoters(swapped);
-  }
-  return undefined;
+function olderQuorum(view: EmbeddedView, able: readonly MemberView[]): Change | undefined {
+  const { leader, ledMs, members, wasFull = false } = view;
+  const voters = able.filter(({ isVoter }) => isVoter);
+  const isCalm = ledMs >= AUTOPILOT.calmMs && voters.length === AUTOPILOT.voters && !members.some(isLeaving);
+  if (!wasFull || !isCalm) return undefined;
+  const swapsFor = (learner: MemberView): MemberView[][] => {
+    const newer = voters.filter(({ startedMs }) => startedMs > learner.startedMs + AUTOPILOT.sameAgeMs);
+    if (newer.length < AUTOPILOT.voters / 2) return [];
+    return newer.toReversed().map((replaced) => voters.map((voter) => (voter === replaced ? learner : voter)));
+  };
+  const swaps = able
+    .filter(({ isVoter }) => !isVoter)
+    .flatMap(swapsFor)
+    .filter((next) => spreadsAsWell(next, voters));
+  const best = swaps.find((next) => next.some(({ name }) => name === leader)) ?? swaps[0];
+  return best && withVoters(best);
 }
 
 function withVoters(voters: readonly MemberView[]): Change {
@@ -310,7 +323,7 @@ function retirement({ members }: EmbeddedView): Change | undefined {
  */
 function surplusLearner(members: readonly MemberView[]): MemberView | undefined {
   const healthy = members
-    .filter(isEligible)
+    .filter(canLead)
     .sort((one, other) => Number(other.isVoter) - Number(one.isVoter) || one.startedMs - other.startedMs);
   if (healthy.length <= AUTOPILOT.targetSize) return undefined;
   const needed = mostSpread(healthy, AUTOPILOT.voters);
@@ -341,9 +354,13 @@ function isEligible(member: MemberView): boolean {
   return member.isHealthy && !isLeaving(member);
 }
 
+function canLead(member: MemberView): boolean {
+  return isEligible(member) && member.isApplying !== true;
+}
+
 function isCopying(member: MemberView): boolean {
-  const { isVoter, isHealthy, memberMs = 0 } = member;
-  return !isVoter && !isHealthy && countsTowardSize(member) && memberMs < AUTOPILOT.copyMs;
+  const { isVoter, memberMs = 0 } = member;
+  return !isVoter && !canLead(member) && countsTowardSize(member) && memberMs < AUTOPILOT.copyMs;
 }
 
 function hasDomain({ failureDomain }: Located): boolean {

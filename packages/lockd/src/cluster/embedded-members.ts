@@ -15,6 +15,8 @@ import type { LevelKeeper } from './level-keeper.ts';
 
 /** A join or leave request expires after this time. A live instance repeats it, so only a dead one's expires. */
 const REQUEST_VALID_MS = 2000;
+/** An instance that is applying a long log is busy, and may repeat its request late. */
+const APPLYING_VALID_MS = 10_000;
 
 export interface EmbeddedMembersDependencies extends AutopilotDependencies {
   readonly turns: Pick<TurnSchedule, 'wake'>;
@@ -36,6 +38,7 @@ export interface MembershipRequest {
   readonly failureDomain?: string | undefined;
   readonly startedMs?: Applicant['startedMs'];
   readonly isHurried?: MemberView['isHurried'];
+  readonly isApplying?: MemberView['isApplying'];
   /**
    * True until a leader has connected to the instance's peer port. Meanwhile the instance is neither added nor
    * promoted. Default false.
@@ -54,6 +57,8 @@ export class EmbeddedMembers implements Roster {
   >();
   /** For each member, when it last reported that no leader has been able to connect to its peer port. */
   readonly #unreached = new Map<NodeId, number>();
+  /** For each member, when it last reported that it has yet to apply the log. */
+  readonly #applying = new Map<NodeId, number>();
 
   constructor(dependencies: EmbeddedMembersDependencies) {
     this.#dependencies = dependencies;
@@ -68,7 +73,7 @@ export class EmbeddedMembers implements Roster {
   join(request: MembershipRequest): JoinStatus | undefined {
     const { clock, driver, levels, addresses } = this.#dependencies;
     if (!driver.status().isReady) return undefined;
-    const { name, peer, client, failureDomain, startedMs, isUnreached = false } = request;
+    const { name, peer, client, failureDomain, startedMs, isUnreached = false, isApplying = false } = request;
     this.#leaving.delete(name);
     const members = this.autopilot.members();
     const member = members.find((candidate) => candidate.name === name);
@@ -79,7 +84,9 @@ export class EmbeddedMembers implements Roster {
       addresses.onDiscovered(new Map([[name, peer]]));
       if (isUnreached) this.#unreached.set(name, clock.nowMs());
       else this.#unreached.delete(name);
-      return member.isHealthy && !isUnreached ? 'caught-up' : 'member';
+      if (isApplying) this.#applying.set(name, clock.nowMs());
+      else this.#applying.delete(name);
+      return member.isHealthy && !isUnreached && !isApplying ? 'caught-up' : 'member';
     }
     if (this.#wasRemoved(request)) return 'removed';
     // Only a node with an empty log is added. A node with a log may be a member that this leader does not know of,
@@ -179,12 +186,15 @@ export class EmbeddedMembers implements Roster {
     return members.map((member) => ({
       ...member,
       isHealthy: member.isHealthy && !this.#unreached.has(member.name),
+      isApplying: this.#applying.has(member.name),
       isHurried: this.#leaving.get(member.name)?.isHurried,
     }));
   }
 
   #expire(members: readonly MemberView[]): void {
-    const sinceMs = this.#dependencies.clock.nowMs() - REQUEST_VALID_MS;
+    const nowMs = this.#dependencies.clock.nowMs();
+    for (const [name, lastMs] of this.#applying) if (nowMs - lastMs >= APPLYING_VALID_MS) this.#applying.delete(name);
+    const sinceMs = nowMs - REQUEST_VALID_MS;
     for (const [name, { lastMs }] of this.#applicants)
       if (lastMs <= sinceMs || members.some((member) => member.name === name)) this.#applicants.delete(name);
     for (const [name, { lastMs }] of this.#leaving) if (lastMs <= sinceMs) this.#leaving.delete(name);

@@ -16,6 +16,7 @@ const STATES: Readonly<Record<string, Partial<MemberView>>> = {
   overdue: { leavingMs: 1000 },
   hurried: { leavingMs: 0, isHurried: true },
   waited: { leavingMs: 3000 },
+  applying: { isApplying: true },
   stuck: { isHealthy: false, memberMs: 30_000 },
   behind: { isHealthy: false },
   quiet: { isHealthy: false, silentMs: 4999 },
@@ -31,7 +32,8 @@ const STATES: Readonly<Record<string, Partial<MemberView>>> = {
  * have capital letters, and earlier members have run for longer.
  */
 function members(text: string): MemberView[] {
-  return text.split(' ').map((word, startedMs) => {
+  return text.split(' ').map((word, at) => {
+    const startedMs = 2000 * at;
     const [located = '', state = ''] = word.split(':');
     const [name = '', failureDomain] = located.split('@');
     const healthy = { isHealthy: true, silentMs: 0, stalledMs: 0, diskFullMs: 0, leavingMs: undefined };
@@ -274,11 +276,15 @@ describe('minVoters: 3, with A as the leader', () => {
 
 describe('a cluster that was full lately, with A as the leader', () => {
   const viewOf = (all: MemberView[], applicants: MemberView[] = []) =>
-    ({ mode: 'embedded', leader: nodeId('A'), ledMs: 500, wasFull: true, members: all, applicants }) as const;
+    ({ mode: 'embedded', leader: nodeId('A'), ledMs: 10_000, wasFull: true, members: all, applicants }) as const;
 
   test.each([
     ['A B C:leaving d', 'nothing'],
     ['A B C:overdue d e f', 'voters A B d'],
+    ['A B C:overdue d:applying e', 'voters A B e'],
+    ['A B C:overdue d:applying', 'voters A B d'],
+    ['A B C d e f g h i j k:applying', 'nothing'],
+    ['d:applying A B C', 'nothing'],
     ['A B C:hurried d', 'voters A B d'],
     ['A B:silent C:leaving d e', 'voters A d e'],
     ['A B:overdue C:overdue', 'voters A'],
@@ -293,6 +299,7 @@ describe('a cluster that was full lately, with A as the leader', () => {
     ['B e f g A h C', 'voters A B e'],
     ['B C f g A h i', 'nothing'],
     ['d@1 e@3 f@1 g@1 A@1 B@2 C@3', 'voters A B e'],
+    ['B@2 d@1 e@1 f@1 g@1 A@1 C@3', 'voters B C d'],
     ['d e f g:leaving A B C', 'remove g'],
   ])('the instances %s, of which x is an applicant, lead to: %s', (text, expected) => {
     const all = members(text);
@@ -308,14 +315,18 @@ describe('a cluster that was full lately, with A as the leader', () => {
     expect(['A B C:overdue', 'A B C:waited'].map(mayStop)).toEqual([false, true]);
   });
 
+  test('a new leader returns no vote to older members, which may be leavers that have not reached it yet', () => {
+    expect(nextChange({ ...viewOf(members('d e f g A B C')), ledMs: 9999 })).toBeUndefined();
+  });
+
   test('a surplus instance awaits the copies of three newer ones', () => {
-    const awaits = (text: string) => awaitsCopies({ name: nodeId('x'), startedMs: 3 }, members(text));
-    expect(['A B C d e f:behind', 'A B C d e f'].map(awaits)).toEqual([true, false]);
+    const awaits = (text: string) => awaitsCopies({ name: nodeId('x'), startedMs: 6000 }, members(text));
+    expect(['A B C d e f:behind', 'A B C d e f:applying', 'A B C d e f'].map(awaits)).toEqual([true, true, false]);
   });
 
   test('with any clocks and failure domains, the changes end, and the three newest instances are members', () => {
     const instance = fc.record({
-      startedMs: fc.nat(20),
+      startedMs: fc.nat(20).map((steps) => 700 * steps),
       failureDomain: fc.constantFrom(undefined, 'x/1', 'x/1', 'x/1', 'x/2', 'y/3', 'z/4'),
     });
     const newest = (some: MemberView[]) =>

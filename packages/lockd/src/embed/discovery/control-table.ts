@@ -27,6 +27,8 @@ interface MembershipArguments {
   startedMs: number;
   /** Whether a leaver is about to stop, so that its vote must move at once. */
   isHurried: boolean;
+  /** Whether the sender has yet to apply much of the log. Raft shows the leader only what is stored. */
+  isApplying: boolean;
   /** `directory` and `lastIndex` are undefined unless the sender runs a node. */
   directory: string | undefined;
   lastIndex: number | undefined;

@@ -1,6 +1,6 @@
 import { type AdminAnswer, codecFor, type NodeStatus, SUBPROTOCOL_JSON } from '@lockd/client/protocol';
 import { isVoter, NO_MEMBERS, nodeId } from '@lockd/raft';
-import { refused } from '../../../cluster/admin-operation.ts';
+import { OPERATION_LIMITS, refused } from '../../../cluster/admin-operation.ts';
 import type { MembershipRequest } from '../../../cluster/embedded-members.ts';
 import { clientUrlProblem } from '../../../config/addresses.ts';
 import { isNodeName } from '../../../config/config.ts';
@@ -348,7 +348,9 @@ export class Controller {
     // A node without a leader still accepts clients, so that they learn of the next leader at once. But if the instance
     // has heard from a leader through a join or leave request, it redirects the clients there instead.
     const isServed = this.#member.hasLeader || freshContact(this.#state, this.#view()) === undefined;
-    if (service !== undefined && isServed && !isControl) service.acceptClient(socket, subprotocol, arrival);
+    // A node that is still copying the log could not attach a session before it expires.
+    if (service !== undefined && isServed && !this.#isBehind() && !isControl)
+      service.acceptClient(socket, subprotocol, arrival);
     else if (codec !== undefined) this.#controlServer.accept(socket, codec, isControl, arrival.refusal);
     else turnDown(socket, 1002, 'offer the subprotocol lockd.v1.json or lockd.v1.msgpack');
   }
@@ -384,6 +386,8 @@ export class Controller {
       phase,
       joinStatus: joinStatusOf(state, view),
       awaitsCopies: !state.wasReady,
+      isCopying: view.hasLeader && this.#isBehind(),
+      isQueued: state.isReached && fresh?.seat === 'waiting' && !view.isRunning,
       leaderlessMs: cluster === undefined ? Number.POSITIVE_INFINITY : outageMs,
       askFailure: state.askFailure,
       storeFailure: state.storeFailure?.reason,
@@ -396,7 +400,7 @@ export class Controller {
       dataDir: record === undefined ? undefined : store.path,
       initCommand,
     });
-    const isNodeCurrent = node !== undefined && (view.hasLeader || fresh === undefined);
+    const isNodeCurrent = node !== undefined && ((view.hasLeader && !this.#isBehind()) || fresh === undefined);
     const report: Report = {
       id: this.#id,
       client,
@@ -519,6 +523,7 @@ export class Controller {
       isReached: this.#state.isReached,
       startedMs: this.#member.startedMs,
       isHurried: this.#isHurried,
+      isApplying: this.#isApplying(),
       name: before?.name ?? this.#nextName,
       directory: before?.directory,
       lastIndex: before?.lastIndex,
@@ -538,6 +543,23 @@ export class Controller {
     await this.#changeDirectory(change, op === 'leave');
     this.#observe();
     return delayMs;
+  }
+
+  /** Whether the node has applied far less than the leader had at its last answer. */
+  #isBehind(): boolean {
+    const { contact } = this.#state;
+    const node = this.service?.driver.status();
+    if (node === undefined || contact === undefined || contact.cluster.id !== this.#member.record?.cluster.id)
+      return false;
+    return node.appliedIndex < contact.index - OPERATION_LIMITS.promoteLagEntries;
+  }
+
+  #isApplying(): boolean {
+    const node = this.service?.driver.status();
+    if (node === undefined) return true;
+    // The node's own log is the measure only at first, because in a busy cluster its end keeps moving away.
+    const hasBacklog = node.appliedIndex < node.lastIndex - OPERATION_LIMITS.promoteLagEntries;
+    return this.#state.contact === undefined ? hasBacklog : this.#isBehind();
   }
 
   async #changeDirectory(change: DirectoryChange, isLeaver: boolean): Promise<void> {
@@ -752,6 +774,7 @@ function membershipRequestIn(args: Received<'join' | 'leave'>): MembershipReques
     failureDomain: isFailureDomain(failureDomain) ? failureDomain : undefined,
     startedMs: typeof startedMs === 'number' ? startedMs : undefined,
     isHurried: args.isHurried === true,
+    isApplying: args.isApplying === true,
   };
 }
 

@@ -36,6 +36,9 @@ export interface Situation {
   readonly joinStatus: JoinStatus | undefined;
   /** Whether an instance that is not needed as a member waits for the newest instances to catch up. */
   readonly awaitsCopies?: boolean | undefined;
+  readonly isCopying?: boolean | undefined;
+  /** Whether the leader has reached the instance, but not added it yet. */
+  readonly isQueued?: boolean | undefined;
   readonly result: DiscoveryResult;
   /**
    * For how long queries to the other instances have found no cluster, excluding the time in which discovery failed.
@@ -90,6 +93,12 @@ export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'>
   if (joinStatus !== undefined) {
     // The leader gives the same answer to an unhealthy member as to a new one.
     if (situation.isDiskStalled === true && nodeProblem !== undefined) return pending(nodeProblem);
+    if (situation.isCopying === true)
+      return pending('this instance is joining the cluster, and is still copying the log');
+    if (situation.isQueued === true)
+      return pending(
+        'this instance is joining the cluster, after others that are copying the log or leaving. If this lasts, check the members with lockd status',
+      );
     const detail = nodeProblem === undefined ? '' : ` (${nodeProblem})`;
     return pending(
       `this instance is joining the cluster${detail}. If this lasts, check that its peer port is reachable`,

@@ -118,7 +118,13 @@ describe('joining', () => {
     const join = vi.spyOn(a.controller.service?.seats ?? expect.unreachable(), 'join');
     const request = { name: 'x', client: clientOf('x'), level: 3, directory: 'd', lastIndex: 7, failureDomain: 'z/m' };
     await fleet.ask('a', 'join', { clusterId: idOf(a), ...request });
-    expect(join).toHaveBeenCalledWith({ ...request, peer: 'x:7201', isHurried: false, isUnreached: false });
+    expect(join).toHaveBeenCalledWith({
+      ...request,
+      peer: 'x:7201',
+      isHurried: false,
+      isApplying: false,
+      isUnreached: false,
+    });
     expect(a.report().isAddressProven).toBe(true);
     await fleet.start('b');
     await fleet.until(() => join.mock.calls.some(([{ failureDomain }]) => failureDomain === 'b'));

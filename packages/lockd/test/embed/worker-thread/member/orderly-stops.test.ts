@@ -1,3 +1,4 @@
+import { logIndex } from '@lockd/raft';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { isVoter } from '../../../../src/embed/discovery/protocol.ts';
 import type { Platform } from '../../../../src/embed/worker-thread/member/controller.ts';
@@ -153,6 +154,22 @@ test('the loser of a fork drops its history', async () => {
   const prepare = vi.spyOn(copy.store, 'prepareHistory');
   await fleet.ready(copy);
   expect(prepare.mock.calls.slice(-2)).toEqual([[undefined], [a.report().cluster?.family]]);
+});
+
+test('a member that has stored the log is ready, and serves clients, only when it has applied it too', async () => {
+  await fleet.cluster('a');
+  const b = await fleet.start('b');
+  while (b.controller.service === undefined) await fleet.time.pass(1);
+  const { driver } = b.controller.service;
+  const status = driver.status.bind(driver);
+  const lag = vi.spyOn(driver, 'status').mockImplementation(() => ({ ...status(), appliedIndex: logIndex(0) }));
+  await fleet.time.pass(3000);
+  expect(b.report()).toMatchObject({ state: 'pending', reason: expect.stringContaining('still copying') });
+  const accept = vi.spyOn(b.controller.service, 'acceptClient');
+  await fleet.send('b');
+  expect(accept).not.toHaveBeenCalled();
+  lag.mockRestore();
+  await fleet.ready(b);
 });
 
 describe('a full cluster', () => {
