@@ -364,6 +364,7 @@ withCommon(program.command('fleet'))
   .option('--records <n>', 'once records that must survive', count, 100_000)
   .option('--deploys <n>', 'blue-green deploys', count, 1)
   .option('--min-voters <n>', 'the option minVoters: 1 or 3', wholeNumber, 1)
+  .option('--session-ttl <s>', 'long by default, because 60 processes can saturate a small machine', wholeNumber, 60)
   .action(async (options: CommonOptions & FleetOptions) => {
     if (options.instances < 3) program.error('--instances is at least 3');
     if (![1, 3].includes(options.minVoters)) program.error('--min-voters is 1 or 3');

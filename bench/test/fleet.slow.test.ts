@@ -8,7 +8,7 @@ test('seven real instances keep their records through a blue-green deploy and a 
 }, async () => {
   const scratch = createScratch(undefined, false);
   onTestFinished(() => scratch.remove());
-  const options = { instances: 7, records: 5000, deploys: 1, minVoters: 3 };
+  const options = { instances: 7, records: 5000, deploys: 1, minVoters: 3, sessionTtl: 60 };
 
   await expect(runFleet({ scratch, log: () => undefined }, options)).resolves.toBeDefined();
 });

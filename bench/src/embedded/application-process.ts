@@ -28,7 +28,7 @@ function fail(error: unknown): never {
 }
 
 async function open(): Promise<LockClient> {
-  const { library, peersFile, secret, isEmbedded, port, dataDir, minVoters } = settings;
+  const { library, peersFile, secret, isEmbedded, port, dataDir, minVoters, sessionTtl } = settings;
   const list = (): string[] => readFileSync(peersFile ?? '', 'utf8').split(',');
   if (!isEmbedded) {
     const { connect, endpointsFrom } = (await import(`${library}client.js`)) as typeof sdk;
@@ -37,7 +37,7 @@ async function open(): Promise<LockClient> {
   const { embed, createLogger } = (await import(`${library}index.js`)) as typeof lockd;
   const log = createLogger({ level: 'info', format: 'human', write: (line) => process.stderr.write(line) });
   const peers = peersFile === undefined ? 'this-machine' : list;
-  const locks = await embed({ peers, secret, host: '127.0.0.1', port, dataDir, minVoters, log });
+  const locks = await embed({ peers, secret, host: '127.0.0.1', port, dataDir, minVoters, sessionTtl, log });
   // Wait until the cluster is ready. The first instances start before the benchmark runs `lockd init`.
   while ((await locks.cluster.settled()) !== 'ready') await pause(100);
   return locks;

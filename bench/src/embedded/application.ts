@@ -6,7 +6,7 @@ import { createHistory, longestGapMs, readHistory, sharedNowMs, violationsIn } f
 
 export const APPLICATION_PROGRAM: string = join(import.meta.dirname, '../../dist/embedded/application-process.js');
 export const DEADLINE_MS = 60_000;
-/** Dozens of processes may start together, and copy a large table on a few cores. */
+/** Several processes may start together, and copy a large table on a few cores. */
 const START_MS = 300_000;
 /** How long the load runs before and after a measured event, such as a deploy. */
 const MARGIN_MS = 1000;
@@ -26,6 +26,7 @@ export interface ApplicationSettings {
   readonly port?: number;
   readonly dataDir?: string;
   readonly minVoters?: number;
+  readonly sessionTtl?: number | undefined;
 }
 
 type OwnSettings = Omit<ApplicationSettings, 'history' | 'library'>;

@@ -24,17 +24,23 @@ export class Fleet {
   instances: readonly Instance[] = [];
   readonly #application: Application;
   readonly #isLoaded: boolean;
-  readonly #shared: { readonly peersFile: string; readonly secret: string; readonly minVoters: number };
+  readonly #shared: {
+    readonly peersFile: string;
+    readonly secret: string;
+    readonly minVoters: number;
+    readonly sessionTtl: number | undefined;
+  };
   #ports: number[] = [];
   #operator: LockClient | undefined;
 
-  constructor(application: Application, isLoaded: boolean, minVoters = 1) {
+  constructor(application: Application, isLoaded: boolean, minVoters = 1, sessionTtl?: number) {
     this.#application = application;
     this.#isLoaded = isLoaded;
     this.#shared = {
       peersFile: join(application.directory, 'peers'),
       secret: randomBytes(32).toString('hex'),
       minVoters,
+      sessionTtl,
     };
   }
 
@@ -49,12 +55,12 @@ export class Fleet {
 
   /** Starts the first instances, runs `lockd init`, and waits for three voters. */
   async create(count: number): Promise<void> {
-    const { secret } = this.#shared;
+    const { secret, sessionTtl } = this.#shared;
     const addresses = (): string[] => this.instances.map(({ address }) => address);
     for (let started = 0; started < count; started++) await this.#start();
     await initCluster(addresses(), secret);
     await Promise.all(this.instances.map(({ child }) => this.#application.ready(child)));
-    this.#operator = await connect({ endpoints: endpointsFrom(addresses), secret });
+    this.#operator = await connect({ endpoints: endpointsFrom(addresses), secret, sessionTtl });
     await this.threeVoters();
   }
 

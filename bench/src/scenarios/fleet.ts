@@ -16,6 +16,8 @@ export interface FleetOptions {
   readonly records: number;
   readonly deploys: number;
   readonly minVoters: number;
+  /** In seconds. */
+  readonly sessionTtl: number;
 }
 
 export interface LearnersOptions {
@@ -24,6 +26,8 @@ export interface LearnersOptions {
 
 /** The last release with seven members. */
 const BASELINE = '0.7.0';
+const MAX_WAVE = 7;
+const CONNECTIONS_PER_WAVE = 100;
 const TICKS = 10;
 const LOADS = [
   { name: '1 caller, pausing 50 ms', callers: 1, calls: 100, pauseMs: 50 },
@@ -33,7 +37,7 @@ const LOADS = [
 
 /** Rejects if the fleet loses a record or a held lock, or if a handover fails. */
 export async function runFleet(context: Context, options: FleetOptions): Promise<Findings> {
-  const { instances, records, deploys, minVoters } = options;
+  const { instances, records, deploys, minVoters, sessionTtl } = options;
   const rows: string[][] = [];
   const note = (what: string, value: number): void => {
     rows.push([what, formatNumber(value)]);
@@ -44,13 +48,13 @@ export async function runFleet(context: Context, options: FleetOptions): Promise
     await step();
     note(`${what}, s`, (performance.now() - beganMs) / 1000);
   };
-  await withFleet(context, await bundleLibrary(), minVoters, async (fleet, application) => {
+  await withFleet(context, await bundleLibrary(), options, async (fleet, application) => {
     const { client } = fleet;
     const runJobs = (job: () => void): Promise<void> =>
       repeat(records, 256, (index) => client.once(`order/${index}`, { key: 'charge', keep: '1d' }, job));
     await runJobs(() => {});
     const anchor = await client.acquire('anchor');
-    await time(`scale from 3 to ${instances}: until all are ready`, () => fleet.add(instances - 3));
+    await time(`scale from 3 to ${instances}: until all are ready`, () => addInWaves(fleet, instances - 3));
     let isDeploying = true;
     const work = async (): Promise<void> => {
       while (isDeploying) await client.withLock('work', { wait: DEADLINE_MS }, () => pause(5));
@@ -58,7 +62,7 @@ export async function runFleet(context: Context, options: FleetOptions): Promise
     const failure = work().then(() => undefined, String);
     for (let deploy = 1; deploy <= deploys; deploy++) {
       const blue = fleet.instances;
-      await time(`blue-green deploy ${deploy}: until the new instances are ready`, () => fleet.add(instances));
+      await time(`blue-green deploy ${deploy}: until the new instances are ready`, () => addInWaves(fleet, instances));
       await time(`blue-green deploy ${deploy}: until the old instances have exited`, () => fleet.stop(blue));
       await fleet.threeVoters();
     }
@@ -73,15 +77,24 @@ export async function runFleet(context: Context, options: FleetOptions): Promise
       throw new Error('a record was lost');
     });
     const violations = violationsIn(readHistory(application.history));
-    if (!anchor.held) violations.push('the lock that was held throughout is lost');
+    if (!anchor.held) violations.push(`the lock that was held throughout is lost: ${String(anchor.signal.reason)}`);
     if (violations.length > 0) throw new Error(`the fleet has failed:\n${violations.join('\n')}`);
   });
-  const title = `${instances} instances, ${formatCount(records)} records, minVoters: ${minVoters}`;
+  const title = `${instances} instances, ${formatCount(records)} records, minVoters: ${minVoters}, sessionTtl: ${sessionTtl} s`;
   const notes = [
-    'Every instance is a process on this machine, with a new address and an empty data directory. One caller takes locks during the deploys. Instances stop together, with the default `handover`. No handover failed, every record was found at the end, and one lock stayed held throughout.',
+    'Every instance is a process on this machine, with a new address and an empty data directory. One caller takes locks during the deploys. Instances start a few at a time, and stop together, with the default `handover`. No handover failed, every record was found at the end, and one lock stayed held throughout.',
   ];
   const tables = [{ title, columns: ['measurement', 'value'], rows, notes }];
   return { title: 'A fleet of embedded instances', systems: [], tables, charts: [], notes: [], data: rows };
+}
+
+/** Each starting instance connects to all others. Dozens at once would starve the voters, which share these cores. */
+async function addInWaves(fleet: Fleet, count: number): Promise<void> {
+  for (let left = count; left > 0; ) {
+    const wave = Math.min(left, MAX_WAVE, Math.ceil(CONNECTIONS_PER_WAVE / fleet.instances.length));
+    await fleet.add(wave);
+    left -= wave;
+  }
 }
 
 async function measureTicks(fleet: Fleet, { history }: Application): Promise<{ entries: number; cpuMs: number }> {
@@ -102,7 +115,7 @@ async function measureTicks(fleet: Fleet, { history }: Application): Promise<{ e
 export async function runLearners(context: Context, { repeats }: LearnersOptions): Promise<Findings> {
   const current = await bundleLibrary();
   const costsOf = (library: string, members: number): Promise<number[]> =>
-    withFleet(context, library, 1, async (fleet) => {
+    withFleet(context, library, {}, async (fleet) => {
       await fleet.add(members - 3);
       const cpuMs = await leaderClock(fleet);
       await lock(fleet.client, { callers: 4, calls: 6000, pauseMs: 0 });
@@ -142,11 +155,11 @@ export async function runLearners(context: Context, { repeats }: LearnersOptions
 function withFleet<Result>(
   { scratch }: Context,
   library: string,
-  minVoters: number,
+  { minVoters, sessionTtl }: Partial<FleetOptions>,
   use: (fleet: Fleet, application: Application) => Promise<Result>,
 ): Promise<Result> {
   return withApplication(scratch, library, async (application) => {
-    const fleet = new Fleet(application, false, minVoters);
+    const fleet = new Fleet(application, false, minVoters, sessionTtl && 1000 * sessionTtl);
     try {
       await fleet.create(3);
       return await use(fleet, application);

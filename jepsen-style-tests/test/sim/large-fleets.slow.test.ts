@@ -22,7 +22,7 @@ function simulate(
   );
 }
 
-test.for(['blue-green 12, after three are ready', 'crash loop among 12', 'failover among 30'])(
+test.for(['blue-green 12, after three are ready', 'failover among 30', 'stalled voters among 40'])(
   'a simulated fleet passes the scenario "%s"',
   SLOW,
   async (name) => {

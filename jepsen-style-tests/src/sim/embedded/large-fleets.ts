@@ -156,6 +156,18 @@ const failover: Change = async (_, fleet) => {
   );
 };
 
+const longElection: Change = async (_, fleet) => {
+  const { internet } = fleet.context;
+  const before = internet.connections;
+  for (const { thread } of fleet.voters) thread?.process.stall(6_000_000);
+  await fleet.pass(8000);
+  const each = (internet.connections - before) / fleet.pods.length;
+  expectThat(
+    each < fleet.pods.length / 2,
+    `the instances do not all dial each other, but each opened ${each} connections`,
+  );
+};
+
 /** Waits until no member is added or removed, which fails if admission and removal alternate. */
 async function untilSteady(fleet: Fleet): Promise<void> {
   const lastChange = (): number | undefined => fleet.context.judge.newest?.configurationIndex;
@@ -229,6 +241,7 @@ export const LARGE_FLEET_SCENARIOS: Readonly<Record<string, Scenario>> = {
   // All seven older members stop, so the votes return to the old release only after further copies.
   'crash loop among 30': exact(30, crashingRelease(30_000)),
   'failover among 30': exact(30, failover, EASY),
+  'stalled voters among 40': exact(40, longElection, EASY),
   'failover among 100': exact(100, failover, EASY),
   'failover among 300': exact(300, failover, EASY),
 };

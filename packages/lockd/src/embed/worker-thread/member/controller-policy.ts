@@ -15,7 +15,7 @@ import {
   type Report,
 } from '../../discovery/protocol.ts';
 import type { MemberRecord } from './member.ts';
-import { backsOff, type Leads, leadsAfter, NO_LEADS, quietPlan } from './quiet-search.ts';
+import { backsOff, isLargeFleet, type Leads, leadsAfter, NO_LEADS, quietPlan } from './quiet-search.ts';
 import { type Evidence, secondLeaderAmong, suspectsAmong } from './split-brain.ts';
 
 /** Durations are in milliseconds. */
@@ -365,7 +365,12 @@ function dueProbe(state: InstanceState, { nowMs, isRunning, isVoter, hasLeader }
     if (!isVoter && backsOff(discovery.leads.discovered.length, searchedMs)) return ifDue('quiet', discovery.startedMs);
     const isRecent = contact !== undefined && nowMs - ledMs < TIMING.contactMs && !hasLeader;
     const areMembersGone = discovery.startedMs > ledMs && discovery.atMs > ledMs && !discovery.reports.some(runsNode);
-    return isRecent && !areMembersGone ? ifDue('failover') : ifDue('search', discovery.sampledMs);
+    if (isRecent && !areMembersGone) return ifDue('failover');
+    // A leader may only be overloaded. If every instance then dialed all others, their handshakes would keep it so.
+    const isOneOfMany = !isVoter && contact !== undefined && isLargeFleet(discovery.leads.discovered.length);
+    return isOneOfMany && discovery.releasedMs < ledMs
+      ? ifDue('quiet', discovery.startedMs)
+      : ifDue('search', discovery.sampledMs);
   }
   if (isRunning && nowMs - discovery.sampledMs >= PROBES.watch.intervalMs) return 'watch';
   const needsRecheck = discovery.suspects.length > 0 || nowMs - missingSinceMs >= TIMING.missingMs;
