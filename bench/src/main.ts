@@ -373,7 +373,7 @@ withCommon(program.command('fleet'))
 
 withCommon(program.command('learners'))
   .description("an embedded leader's CPU time for a call, with six and nine followers, beside lockd 0.7.0")
-  .option('--repeats <n>', 'rounds; the median is shown', wholeNumber, 3)
+  .option('--repeats <n>', 'rounds; the median is shown', wholeNumber, 7)
   .action(async (options: CommonOptions & LearnersOptions) => {
     await runReport(options, (context) => runLearners(context, options));
   });

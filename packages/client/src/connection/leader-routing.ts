@@ -136,6 +136,8 @@ export class LeaderRouting {
   lost(endpoint: string, livedMs: number): void {
     if (this.#leader === endpoint) this.#leader = undefined;
     this.#lastLost = endpoint;
+    // All embedded clients have the same endpoints after their own, and would otherwise all dial the same member.
+    if (this.#own !== undefined) this.#cursor = 1 + Math.floor(this.#random() * (this.endpoints.length - 1));
     this.#shortLives = livedMs < SHORT_LIFE_MS ? this.#shortLives + 1 : 0;
     this.#failures = Math.max(0, this.#shortLives - 1);
   }

@@ -5,8 +5,8 @@ const urlOf = (name: string): string => `wss://${name}:7101`;
 const OWN = urlOf('own');
 
 /** Returns the routing of an embedded client that has connected through its own instance, and lost the leader `a`. */
-function afterLoss(...members: string[]): LeaderRouting {
-  const routing = new LeaderRouting([OWN], () => 0, OWN);
+function afterLoss(random: number, ...members: string[]): LeaderRouting {
+  const routing = new LeaderRouting([OWN], () => random, OWN);
   routing.learnMembers(
     members.map((name) => ({ name, client: urlOf(name), role: 'voter' })),
     true,
@@ -16,14 +16,13 @@ function afterLoss(...members: string[]): LeaderRouting {
 }
 
 test("a member's client tries its own node first in every failover, unless that is busy or has failed", () => {
-  const routing = afterLoss('a', 'b', 'own');
+  const routing = afterLoss(0, 'a', 'b', 'own');
   expect([routing.next(0), routing.next(0)]).toEqual([OWN, OWN]);
   expect(routing.next(0, new Set([OWN]))).toBe(urlOf('b'));
   routing.failed(OWN, 0);
   expect(routing.next(0)).toBe(urlOf('b'));
 });
 
-test('the client of an instance without a node takes the endpoints in turn', () => {
-  const routing = afterLoss('a', 'b', 'c');
-  expect([routing.next(0), routing.next(0), routing.next(0)]).toEqual([OWN, urlOf('b'), urlOf('c')]);
+test('the clients of instances without a node spread over the members', () => {
+  expect([0, 0.9].map((random) => afterLoss(random, 'a', 'b', 'c').next(0))).toEqual([urlOf('b'), urlOf('c')]);
 });

@@ -413,8 +413,11 @@ function failoverPlan({ contact, discovery }: InstanceState, own: Report): Probe
     if (client === contact?.leader || discovery.unreachable.some((failure) => failure.client === client)) return 2;
     return role === 'voter' ? 0 : 1;
   };
+  // The ID is random, so each of the two other voters gets half of the instances.
+  const isReversed = Buffer.from(own.id).reduce((sum, byte) => sum + byte, 0) % 2 === 1;
+  const members = isReversed ? own.members.toReversed() : own.members;
   return {
-    known: own.members.toSorted((one, other) => rank(one) - rank(other)).flatMap(({ client }) => client ?? []),
+    known: members.toSorted((one, other) => rank(one) - rank(other)).flatMap(({ client }) => client ?? []),
     skipped: [own.client],
     sampleSize: PROBES.failover.sampleSize,
     spacingMs: HEDGE_MS,
