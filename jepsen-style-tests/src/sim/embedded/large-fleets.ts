@@ -109,6 +109,10 @@ export const membersFirst: Change = async (orchestrator, { pods }) => {
 
 export const stopOfAll: Change = async (orchestrator, fleet) => {
   const { pods } = fleet;
+  // A member that an earlier scenario has killed counts as staying until it is removed.
+  await fleet.until('dead members to be removed', READY_MS, () =>
+    pods.some(({ leads, controller }) => leads && controller?.service?.peers().every(({ isConnected }) => isConnected)),
+  );
   const longestMs = await orchestrator.stop(pods);
   expectThat(longestMs <= 10_000, `a stop of all fits into 10 s, but took ${longestMs} ms`);
   for (const { volume, domain } of pods) fleet.start({ volume, domain });
