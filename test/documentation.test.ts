@@ -91,8 +91,8 @@ test('the performance figures in the README appear in the saved benchmark result
   expect(figures.length).toBeGreaterThan(10);
   const saved = found(textOf('bench/results/comparison.md'), /\| +([\d,]+)(?= \|)/g);
   expect(figures.filter((figure) => !saved.includes(figure))).toEqual([]);
-  const [gap] = found(textOf('bench/results/embedded-gaps.md'), /among four: leader +\| +([\d,]+)/g);
-  expect(table).toContain(`[${gap} ms](bench/results/embedded-gaps.md)`);
+  const [standalone, embedded] = found(textOf('bench/results/failover.md'), /^\| \w+ +\| +\d+ \| +([\d,]+)/gm);
+  expect(table).toContain(`[${embedded} ms, against ${standalone} ms](bench/results/failover.md)`);
 });
 
 test('docs/README.md links to every page under docs/', () => {

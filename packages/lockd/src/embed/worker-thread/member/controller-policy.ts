@@ -297,7 +297,8 @@ export function handoverProblem(
   const isQuorumStaying = staying.filter(isVoter).length >= 2;
   if (candidates.length === 0 || (contact?.isKept === true && isQuorumStaying)) return undefined;
   if (!view.hasLeader) return 'it reaches no leader';
-  if (freshContact(state, view)?.seat !== 'waiting') return `the leader has not answered${state.askFailure ?? ''}`;
+  if (freshContact(state, view)?.seat !== 'waiting')
+    return `no leader has accepted its request${state.askFailure ?? ''}`;
   return `the instances that stay (${shortList(candidates)}) are slow, unreachable or still copying the log`;
 }
 
