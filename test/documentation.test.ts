@@ -91,7 +91,9 @@ test('the performance figures in the README appear in the saved benchmark result
   expect(figures.length).toBeGreaterThan(10);
   const saved = found(textOf('bench/results/comparison.md'), /\| +([\d,]+)(?= \|)/g);
   expect(figures.filter((figure) => !saved.includes(figure))).toEqual([]);
-  const [standalone, embedded] = found(textOf('bench/results/failover.md'), /^\| \w+ +\| +\d+ \| +([\d,]+)/gm);
+  const [standalone, embedded] = [/^\| lockd +\| +\d+ \| +([\d,]+)/gm, /^\| embedded +\| +\d+ \| +([\d,]+)/gm].flatMap(
+    (row) => found(textOf('bench/results/failover.md'), row),
+  );
   expect(table).toContain(`[${embedded} ms, against ${standalone} ms](bench/results/failover.md)`);
 });
 

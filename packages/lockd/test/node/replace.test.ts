@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { renameSync, rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { until } from '@lockd/testkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -12,7 +12,8 @@ test('lockd member replace does not mistake the damaged node, which is still run
   const { clientUrl: endpoints } = await cluster.leader();
   const damaged = await cluster.follower();
   const { name } = damaged;
-  rmSync(cluster.dataDirOf(name), { recursive: true });
+  // A recursive deletion would race with the files that the node creates.
+  renameSync(cluster.dataDirOf(name), `${cluster.dataDirOf(name)}.lost`);
   await until('the damage to be noticed', () => damaged.status().role === 'damaged');
 
   const said = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
