@@ -14,4 +14,6 @@ if (problem !== undefined) {
   process.stderr.write(`${problem}\n`);
   process.exit(64);
 }
+if (!args.includes('--help') && !args.includes('-h'))
+  process.stderr.write('starting the nodes, and waiting for them to elect a leader\n');
 becomeNode([lockd, 'cluster', '--data-dir', '.lockd', ...args]);

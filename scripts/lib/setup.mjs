@@ -8,6 +8,10 @@ import { pnpm, tool } from './run.mjs';
 const log = (text) => process.stderr.write(`${text}\n`);
 const toStderr = { stdio: ['ignore', 2, 2] };
 
+/** A step that ends sooner, such as a build without changes, prints nothing. */
+const ANNOUNCE_AFTER_MS = 1000;
+const PROGRESS_EVERY_MS = 5000;
+
 const modules = join(root, 'node_modules');
 const stampPath = join(modules, '.lockd-installed');
 /** `npm install` and Yarn write these files. Both remove the tools and the links of the workspace. */
@@ -31,11 +35,18 @@ export async function install() {
   ensureNpmLockfile(root);
   const state = installState();
   if (existsSync(stampPath) && readFileSync(stampPath, 'utf8') === state) return 0;
-  log('installing dependencies');
-  // Without --ignore-scripts, `prepare` would build the published package, which nothing here needs.
-  const code = await pnpm(['install', '--frozen-lockfile', '--ignore-scripts'], toStderr);
-  if (code === 0) writeFileSync(stampPath, state);
-  else log('The installation failed. After a change of dependencies, `npm run deps` brings the lockfile up to date.');
+  // pnpm's output is shown only after a failure. On Node.js 20, it warns of a library that the tests run with Node.js 22.
+  const output = [];
+  const code = await withProgress('installing dependencies', () =>
+    // Without --ignore-scripts, `prepare` would build the published package, which nothing here needs.
+    pnpm(['install', '--frozen-lockfile', '--ignore-scripts'], { onOutput: (chunk) => output.push(chunk) }),
+  );
+  if (code === 0) {
+    writeFileSync(stampPath, state);
+  } else {
+    process.stderr.write(Buffer.concat(output));
+    log('The installation failed. After a change of dependencies, `npm run deps` brings the lockfile up to date.');
+  }
   return code;
 }
 
@@ -56,12 +67,29 @@ export function forgetInstall() {
 /** Compiles what has changed, builds the web pages, and removes the output of deleted sources. Returns an exit code. */
 export async function build(compilerFlags = []) {
   removeStaleOutput();
-  const code = await tool('tsc', ['-b', ...compilerFlags], toStderr);
+  const code = await withProgress('compiling TypeScript', () => tool('tsc', ['-b', ...compilerFlags], toStderr));
   if (code !== 0) return code;
   // Imported late, because esbuild is missing before the first installation.
   const { buildWebPages } = await import('../package/web-pages.mjs');
-  await buildWebPages();
+  await withProgress('building the dashboard', buildWebPages);
   return 0;
+}
+
+/**
+ * Runs a step, and prints its activity for as long as it lasts.
+ * @type {<T>(activity: string, step: () => Promise<T>) => Promise<T>}
+ */
+async function withProgress(activity, step) {
+  const startMs = performance.now();
+  const seconds = () => Math.round((performance.now() - startMs) / 1000);
+  const announcement = setTimeout(() => log(activity), ANNOUNCE_AFTER_MS);
+  const progress = setInterval(() => log(`  still ${activity} (${seconds()} s)`), PROGRESS_EVERY_MS);
+  try {
+    return await step();
+  } finally {
+    clearTimeout(announcement);
+    clearInterval(progress);
+  }
 }
 
 function installState() {

@@ -1,6 +1,7 @@
+import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { execute } from '../../scripts/installs/execute.mjs';
 import { root } from '../../scripts/lib/root.mjs';
@@ -39,3 +40,25 @@ test('npm install keeps the build tools with NODE_ENV=production', async () => {
   await npmInstall({ NODE_ENV: 'production' });
   expect(existsSync(join(folder, 'node_modules/tool'))).toBe(true);
 });
+
+test.each([0, 1])(
+  'a slow installation is announced, and shows pnpm’s output only if it fails (exit code %i)',
+  (code) => {
+    cpSync(join(root, 'scripts/lib'), join(folder, 'scripts/lib'), { recursive: true });
+    write(join(folder, 'tools'), { packageManager: 'pnpm' });
+    mkdirSync(join(folder, 'node_modules'));
+    for (const name of ['pnpm-lock.yaml', 'pnpm-workspace.yaml']) writeFileSync(join(folder, name), '');
+    writeFileSync(join(folder, 'npx'), `#!/bin/sh\necho '[WARN] from pnpm'\nsleep 2\nexit ${code}\n`, { mode: 0o755 });
+    const program = "import('./scripts/lib/setup.mjs').then(({ install }) => install()).then(process.exit)";
+    const env = { ...process.env, PATH: `${folder}${delimiter}${process.env.PATH}` };
+
+    const { status, stdout, stderr } = spawnSync(process.execPath, ['-e', program], {
+      cwd: folder,
+      env,
+      encoding: 'utf8',
+    });
+    expect({ status, stdout }).toEqual({ status: code, stdout: '' });
+    expect(stderr).toMatch(/^installing dependencies$/m);
+    expect(stderr.includes('[WARN] from pnpm')).toBe(code !== 0);
+  },
+);
