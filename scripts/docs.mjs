@@ -28,4 +28,11 @@ if (!existsSync(stamp) || readFileSync(stamp, 'utf8') !== lockfile) {
   writeFileSync(stamp, lockfile);
 }
 await step(process.execPath, [vitepress, 'build']);
-becomeNode(check ? [join(site, 'check.mjs'), chromium] : [vitepress, 'preview', site]);
+if (check) {
+  becomeNode([join(site, 'check.mjs'), chromium]);
+} else {
+  // Imported late, because Vite is missing before the first installation.
+  const { serve } = await import('../tools/site/serve.mjs');
+  const { home } = await serve(4173);
+  process.stdout.write(`The manual is at ${home}\nPress Ctrl-C to stop serving it.\n`);
+}

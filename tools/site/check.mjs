@@ -1,9 +1,12 @@
-// `npm run docs -- --check`: uses the built site in a browser, at a phone's width.
+// `npm run docs -- --check`: uses the built site in a browser, at the widths of a desktop and a phone.
+// With SCREENSHOTS=DIR, it also writes pictures of the main pages.
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { chromium } from 'playwright-core';
-import { serve } from 'vitepress';
+import { findClipped } from './clipping.mjs';
+import { serve } from './serve.mjs';
 
 /** What readers search for, and the section that answers it. */
 const QUESTIONS = {
@@ -32,45 +35,48 @@ const QUESTIONS = {
   'lost quorum': 'deploy/vms.html#recover',
   'health check readiness': 'deploy/vms.html#readiness',
 };
-const WIDTH = 375;
+/** A newcomer's first searches, none of which may miss. */
+const FIRST_QUESTIONS = {
+  'what happens if my process crashes while holding a lock': 'start/faq.html#what-happens',
+  'only two replicas': 'start/faq.html#can-i-run-only-two',
+  'autoscaling scale down': 'start/faq.html#does-it-work-with-autoscaling',
+  'how much memory': 'start/faq.html#how-much-memory',
+  'why not redis': 'start/faq.html#why-not-redis',
+  'postgres advisory locks': 'start/faq.html#why-not-postgresql',
+  'when not to use': 'project/#when-not-to-use',
+  embed: 'api/lockd.html',
+  minVoters: 'api/lockd.html#embedoptionsminvoters',
+};
+const MAIN_PAGES = { home: '', guide: 'guides/schedules.html', embed: 'api/lockd.html', questions: 'start/faq.html' };
+const DESKTOP = { width: 1440, height: 900 };
+const PHONE = { width: 375, height: 700 };
 
-const { server } = await serve({ root: import.meta.dirname, port: 0 });
-const home = `http://127.0.0.1:${server.address().port}${process.env.SITE_BASE ?? ''}/`;
+const { home, server } = await serve(0);
 const browser = await chromium.launch({ executablePath: process.argv[2] });
-const viewport = { width: WIDTH, height: 700 };
 
-await test('every page fits the screen, shows its images, and links only to sections that exist', async (t) => {
-  const [targets, links, faults] = [new Set(), new Set(), []];
-  // The pages are rendered in advance, and load faster without their scripts.
-  const tab = await browser.newPage({ viewport, javaScriptEnabled: false });
-  const files = readdirSync(new URL('dist/site', import.meta.url), { recursive: true, encoding: 'utf8' });
-  const pages = files.filter((file) => file.endsWith('.html') && file !== '404.html');
-  for (const page of pages) {
-    await tab.goto(home + page);
-    const found = await tab.locator('html').evaluate((html) => ({
-      width: html.scrollWidth,
-      ids: [...html.querySelectorAll('[id]')].map(({ id }) => `#${id}`),
-      links: [...html.querySelectorAll('a[href]')].map(({ href }) => href),
-      hasImages: [...html.querySelectorAll('img')].every(({ naturalWidth }) => naturalWidth > 0),
-    }));
-    if (found.width > WIDTH) faults.push(`${page} is ${found.width} pixels wide`);
-    if (!found.hasImages) faults.push(`${page} lacks an image`);
-    for (const id of ['', ...found.ids]) targets.add(home + page.replace('index.html', '') + id);
-    for (const link of found.links)
-      if (link.startsWith(new URL(home).origin)) links.add(link.replace('index.html', ''));
+/** @type {(tab: import('playwright-core').Page) => Promise<string[]>} */
+async function clippedAtBothWidths(tab) {
+  const faults = [];
+  // Beginning with the current width saves a layout.
+  for (const viewport of tab.viewportSize().width === PHONE.width ? [PHONE, DESKTOP] : [DESKTOP, PHONE]) {
+    await tab.setViewportSize(viewport);
+    const found = await tab.evaluate(findClipped);
+    faults.push(...found.map((fault) => `/${tab.url().slice(home.length)} at ${viewport.width} px: ${fault}`));
   }
-  t.diagnostic(`${pages.length} pages, ${links.size} different links`);
-  assert.ok(links.size > 500);
-  assert.deepEqual([...faults, ...[...links].filter((link) => !targets.has(link))], []);
-});
+  return faults;
+}
 
-await test('for at least 21 of 24 questions, the answer is among the first three results', async (t) => {
-  const tab = await browser.newPage({ viewport });
+/**
+ * Returns the questions whose answer is not among the first three results.
+ * @type {(questions: Record<string, string>) => Promise<string[]>}
+ */
+async function missedOf(questions) {
+  const tab = await browser.newPage({ viewport: PHONE });
   await tab.goto(home, { waitUntil: 'networkidle' });
   await tab.getByRole('button', { name: 'Search' }).click();
   const [input, results] = [tab.locator('#localsearch-input'), tab.locator('a.result')];
   const missed = [];
-  for (const [question, answer] of Object.entries(QUESTIONS)) {
+  for (const [question, answer] of Object.entries(questions)) {
     await input.fill(question);
     await results.first().waitFor();
     const top = await results.evaluateAll((all) => all.slice(0, 3).map(({ href }) => href));
@@ -78,9 +84,79 @@ await test('for at least 21 of 24 questions, the answer is among the first three
     await input.clear();
     await results.first().waitFor({ state: 'detached' });
   }
+  await tab.close();
+  return missed;
+}
+
+await test('the site listens on loopback only', () => {
+  assert.equal(server.httpServer.address().address, '127.0.0.1');
+});
+
+await test('every page shows all its content and images, and links only to sections that exist', async (t) => {
+  const [targets, links, faults] = [new Set(), new Set(), []];
+  // The pages are rendered in advance, and load faster without their scripts.
+  const tab = await browser.newPage({ viewport: PHONE, reducedMotion: 'reduce', javaScriptEnabled: false });
+  const files = readdirSync(new URL('dist/site', import.meta.url), { recursive: true, encoding: 'utf8' });
+  const pages = files.filter((file) => file.endsWith('.html') && file !== '404.html');
+  for (const page of pages) {
+    await tab.goto(home + page);
+    const found = await tab.evaluate(() => ({
+      ids: [...document.querySelectorAll('[id]')].map(({ id }) => `#${id}`),
+      links: [...document.querySelectorAll('a[href]')].map(({ href }) => href),
+      hasImages: [...document.querySelectorAll('img')].every(({ naturalWidth }) => naturalWidth > 0),
+    }));
+    faults.push(...(await clippedAtBothWidths(tab)));
+    if (!found.hasImages) faults.push(`${page} lacks an image`);
+    for (const id of ['', ...found.ids]) targets.add(home + page.replace('index.html', '') + id);
+    for (const link of found.links)
+      if (link.startsWith(new URL(home).origin)) links.add(link.replace('index.html', ''));
+  }
+  t.diagnostic(`${pages.length} pages, ${links.size} different links`);
+  assert.ok(links.size > 500);
+  for (const link of links) if (!targets.has(link)) faults.push(`${link} does not exist`);
+  assert.ok(faults.length === 0, faults.join('\n'));
+});
+
+await test('the main pages also show all their content once their scripts have added the outline', async () => {
+  for (const [name, page] of Object.entries(MAIN_PAGES)) {
+    const tab = await browser.newPage({ viewport: DESKTOP, reducedMotion: 'reduce' });
+    await tab.goto(home + page);
+    if (name !== 'home') await tab.locator('.outline-link').first().waitFor();
+    for (const viewport of process.env.SCREENSHOTS ? [DESKTOP, PHONE] : []) {
+      await tab.setViewportSize(viewport);
+      await tab.screenshot({ path: join(process.env.SCREENSHOTS, `${name}-${viewport.width}.png`), fullPage: true });
+    }
+    assert.deepEqual(await clippedAtBothWidths(tab), []);
+    await tab.close();
+  }
+});
+
+await test('the check detects a clipped table, program, paragraph and image', async () => {
+  const planted = {
+    'td { white-space: nowrap }': /^table .* too wide/ms,
+    '.line { white-space: pre !important }': /^pre .* too wide/ms,
+    'p { height: 1em; overflow: hidden }': /^p .* too high/ms,
+    'main img { min-width: 2000px }': /^the page is/,
+  };
+  const tab = await browser.newPage({ viewport: PHONE });
+  await tab.goto(home + MAIN_PAGES.guide);
+  for (const [content, fault] of Object.entries(planted)) {
+    const style = await tab.addStyleTag({ content });
+    assert.match((await tab.evaluate(findClipped)).join('\n'), fault);
+    await style.evaluate((element) => element.remove());
+  }
+  await tab.close();
+});
+
+await test('for each first question of a newcomer, the answer is among the first three results', async () => {
+  assert.deepEqual(await missedOf(FIRST_QUESTIONS), []);
+});
+
+await test('for all but three of the other questions, the answer is among the first three results', async (t) => {
+  const missed = await missedOf(QUESTIONS);
   for (const miss of missed) t.diagnostic(miss);
   assert.ok(missed.length <= 3);
 });
 
 await browser.close();
-server.close();
+await server.close();

@@ -4,6 +4,7 @@ import { dirname, join, posix } from 'node:path';
 
 const ROOT = join(import.meta.dirname, '../..');
 const INDEX = 'docs/README.md';
+const HOME = 'tools/site/home.md';
 const LINK = /(?<mark>!?)\[(?<text>[^\]]*)\]\((?!\w+:)(?<target>[^)\s#]+)(?<heading>#[^)\s]*)?\)/g;
 
 const read = (path) => readFileSync(join(ROOT, path), 'utf8');
@@ -18,6 +19,8 @@ const placeOf = (path) => (path.startsWith('docs/') ? path.slice('docs'.length) 
 
 /** The site's page for a file. Dots are replaced, because VitePress takes them for the extension of a download. */
 function routeOf(path) {
+  if (path === HOME) return '/index.md';
+  if (path === INDEX) return '/contents.md';
   const name = placeOf(path)
     .replace(/README\.md$/, 'index')
     .replace(/\.md$/, '');
@@ -27,16 +30,17 @@ function routeOf(path) {
 /** Writes the site's Markdown into `folder`. Other linked files, such as manifests, become pages with one listing. */
 export function writePages(folder) {
   rmSync(folder, { recursive: true, force: true });
-  const paths = new Set([INDEX]);
+  cpSync(join(ROOT, 'docs/images/logo.svg'), join(folder, 'public/logo.svg'));
+  const paths = new Set([HOME, INDEX]);
   const relinked = (page) =>
-    read(page).replaceAll(LINK, (link, mark, text, target, heading = '') => {
+    read(page).replaceAll(LINK, (_link, mark, text, target, heading = '') => {
       const path = follow(page, target);
       if (mark === '') {
         paths.add(path);
         return `[${text}](${routeOf(path)}${heading})`;
       }
-      cpSync(join(ROOT, path), join(folder, dirname(placeOf(page)), target));
-      return link;
+      cpSync(join(ROOT, path), join(folder, placeOf(path)));
+      return `![${text}](${placeOf(path)})`;
     });
   const listing = (path) => `# ${path}\n\n~~~~${/\.(yaml|json|js|ts)$/.exec(path)?.[1] ?? 'text'}\n${read(path)}~~~~\n`;
   for (const path of paths) {
@@ -46,15 +50,20 @@ export function writePages(folder) {
   }
 }
 
-/** The sections and links of the manual's index. */
+/** The sections and links of the manual's index. The links of an indented line belong to the link before them. */
 export function sidebar() {
   const [, ...sections] = read(INDEX).split(/^## /m);
-  return sections.map((section, at) => ({
-    text: section.slice(0, section.indexOf('\n')),
-    collapsed: at > 0,
-    items: [...section.matchAll(LINK)].map(({ groups: { text, target } }) => ({
-      text: text[0].toUpperCase() + text.slice(1),
-      link: routeOf(follow(INDEX, target)),
-    })),
-  }));
+  return sections.map((section, at) => {
+    const [title, ...lines] = section.split('\n');
+    const items = [];
+    for (const line of lines) {
+      const links = [...line.matchAll(LINK)].map(({ groups: { text, target } }) => ({
+        text: (text[0].toUpperCase() + text.slice(1)).replaceAll('`', ''),
+        link: routeOf(follow(INDEX, target)).replace(/index\.md$/, ''),
+      }));
+      if (line.startsWith(' ')) (items.at(-1).items ??= []).push(...links);
+      else items.push(...links);
+    }
+    return { text: title, collapsed: at > 0, items };
+  });
 }

@@ -1,32 +1,25 @@
 import { join } from 'node:path';
+import { readJson } from '../../../scripts/lib/root.mjs';
 import { anchorOf } from '../../reference/markdown.mjs';
 import { sidebar, writePages } from '../pages.mjs';
+import { breakLongNames, codeLayout, labelCells, markOwners } from './markdown.mjs';
 
 writePages(join(import.meta.dirname, '../dist/pages'));
 
-/** Gives each table cell the title of its column, which the style sheet shows on a phone. */
-function labelCells({ tokens }) {
-  let titles = [];
-  let column = 0;
-  for (const [at, token] of tokens.entries()) {
-    if (token.type === 'table_open') titles = [];
-    if (token.type === 'tr_open') column = 0;
-    if (token.type === 'th_open') titles.push(tokens[at + 1].children.map(({ content }) => content).join(''));
-    const title = token.type === 'td_open' && titles[column++];
-    if (title) token.attrSet('data-label', title);
-  }
-}
+// GitHub Pages serves a project below its name.
+const base = `${process.env.SITE_BASE ?? ''}/`;
 
 export default {
   title: 'lockd',
   description: 'Raft-replicated locks, semaphores, leader election and scheduled jobs for Node.js',
-  // GitHub Pages serves a project below its name.
-  base: `${process.env.SITE_BASE ?? ''}/`,
+  base,
+  head: [['link', { rel: 'icon', href: `${base}logo.svg` }]],
   srcDir: 'dist/pages',
   outDir: 'dist/site',
   cacheDir: 'dist/cache',
   markdown: {
-    config: (markdown) => markdown.core.ruler.push('label-cells', labelCells),
+    config: (markdown) => markdown.use(labelCells).use(markOwners).use(breakLongNames),
+    codeTransformers: [codeLayout],
     // GitHub's anchors and braces, so that one text works in both places.
     anchor: { slugify: (heading) => anchorOf(heading).slice(1) },
     attrs: { disable: true },
@@ -35,6 +28,15 @@ export default {
   // The search index is one large chunk, which loads on demand.
   vite: { build: { chunkSizeWarningLimit: 2000 } },
   themeConfig: {
+    logo: { src: '/logo.svg', alt: '' },
+    nav: [
+      { text: 'Tutorial', link: '/start/tutorial' },
+      { text: 'Manual', link: '/contents', activeMatch: '^/(contents|guides|deploy|operate|reference)' },
+      { text: 'API', link: '/api/lockd', activeMatch: '^/api/' },
+      { text: 'Questions', link: '/start/faq' },
+      { text: readJson('package.json').version, link: '/project/CHANGELOG' },
+    ],
+    footer: { message: 'Licensed under Apache-2.0' },
     sidebar: sidebar(),
     outline: [2, 3],
     search: {
@@ -44,10 +46,11 @@ export default {
           // These functions are sent to the browser as text, so they can use nothing around them.
           options: {
             processTerm: (term) =>
-              /^(?:an?|the|of|for|in|to|do|i|my|is|how)$/i.test(term) ? null : term.toLowerCase(),
+              /^(?:an?|the|of|for|in|to|do|does|can|i|it|my|is|how|what)$/i.test(term) ? null : term.toLowerCase(),
           },
           searchOptions: {
-            boostDocument: (id) => (/\/(?:internals|project)\//.test(id) ? 0.3 : 1),
+            // Pages for contributors rank lower. The README, at project/ itself, is for users.
+            boostDocument: (id) => (/\/(?:internals|project)\/(?!#)/.test(id) ? 0.3 : 1),
           },
         },
       },

@@ -1,0 +1,19 @@
+import { preview } from 'vite';
+
+/**
+ * Serves the built site on loopback, at `port` or the next free one. `vitepress preview` cannot: it always listens on
+ * all interfaces.
+ * @type {(port: number) => Promise<{ home: string, server: import('vite').PreviewServer }>}
+ */
+export async function serve(port) {
+  const base = `${process.env.SITE_BASE ?? ''}/`;
+  const server = await preview({
+    root: import.meta.dirname,
+    configFile: false,
+    appType: 'mpa',
+    base,
+    build: { outDir: 'dist/site' },
+    preview: { host: '127.0.0.1', port },
+  });
+  return { home: server.resolvedUrls.local[0], server };
+}
