@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findBreaks } from '../tools/released-types/compare.mjs';
 import { readJson, root } from './lib/root.mjs';
-import { exportsOf, publicPackages } from './package/contents.mjs';
+import { aliasOf, exportsOf, publicPackages } from './package/contents.mjs';
 import { compileDeclarations, writeDeclarations } from './package/declarations.mjs';
 
 const KEPT = join(root, 'jepsen-style-tests/releases/types');
@@ -46,7 +46,7 @@ function unpack(archive) {
   mkdirSync(join(folder, archive));
   execFileSync('tar', ['-xzf', join(KEPT, archive), '-C', join(folder, archive)]);
   return publicPackages.flatMap((description) => {
-    const { name } = readJson(description.folder, 'package.json');
+    const name = aliasOf(description);
     const place = join(folder, archive, 'node_modules', name);
     const { version, exports } = JSON.parse(readFileSync(join(place, 'package.json'), 'utf8'));
     return Object.entries(exports)

@@ -8,7 +8,7 @@ import { BUILT_LOCKD, reservePorts, Subprocess, waitFor } from '../tools/testkit
 import { execute } from './installs/execute.mjs';
 import { root } from './lib/root.mjs';
 import { portable } from './lib/run.mjs';
-import { fileNameOf, publicPackages } from './package/contents.mjs';
+import { asLockd, fileNameOf, publicPackages } from './package/contents.mjs';
 
 const TIMEOUT_MS = 180_000;
 
@@ -24,7 +24,7 @@ await step('npm run pack', () => execute('npm', ['run', 'pack'], root));
 for (const [name, stop] of Object.entries(STOPS)) await step(`npm start, and ${name}`, () => startCluster(stop));
 await step('install the archive after npm init -y', async () => {
   await execute('npm', ['init', '-y'], project);
-  await execute('npm', ['install', join(root, 'dist', fileNameOf(publicPackages[0]))], project);
+  await execute('npm', ['install', asLockd(join(root, 'dist', fileNameOf(publicPackages[0])))], project);
 });
 await step('the first example, with a takeover', runExample);
 // Only after a success: on Windows, a file that is still open would replace the real error.

@@ -10,7 +10,6 @@ if (code !== 0) process.exit(code);
 // Import this late: in a fresh clone, the bundler that it needs exists only after the installation.
 const { packInto } = await import('./package/archive.mjs');
 rmSync(folder, { recursive: true, force: true });
-process.exitCode = await packInto(folder);
-if (process.exitCode === 0)
-  for (const file of readdirSync(folder).filter((name) => name.endsWith('.tgz')))
-    process.stdout.write(`${join(folder, file)}\n`);
+await packInto(folder);
+for (const file of readdirSync(folder).filter((name) => name.endsWith('.tgz')))
+  process.stdout.write(`${join(folder, file)}\n`);

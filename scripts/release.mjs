@@ -18,9 +18,9 @@ for (const [name, address] of Object.entries(addresses)) {
 const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trim();
 if (git('status', '--porcelain') !== '') fail('there are changes that are not committed');
 
-const { version } = readJson('package.json');
-if (!readFileSync(join(root, 'CHANGELOG.md'), 'utf8').includes(version))
-  fail(`CHANGELOG.md does not mention ${version}`);
+const { name: publishedName, version } = readJson('package.json');
+if (!readFileSync(join(root, 'CHANGELOG.md'), 'utf8').includes(`## [${version}]`))
+  fail(`CHANGELOG.md has no heading "## [${version}]"`);
 
 const commit = git('rev-parse', 'HEAD');
 if ((await run(join(root, '.ci', 'run'), ['--full'])) !== 0) fail('.ci/run did not pass');
@@ -31,7 +31,7 @@ if (git('rev-parse', 'HEAD') !== commit || git('status', '--porcelain') !== '')
 const { packInto } = await import('./package/archive.mjs');
 const dist = join(root, 'dist');
 rmSync(dist, { recursive: true, force: true });
-if ((await packInto(dist, addresses)) !== 0) fail('the archives could not be made');
+await packInto(dist, addresses);
 
 process.stdout.write(`\nCommit ${git('rev-parse', '--short', 'HEAD')} would be published as\n`);
 for (const file of readdirSync(dist).filter((name) => name.endsWith('.tgz'))) {
@@ -43,9 +43,12 @@ for (const file of readdirSync(dist).filter((name) => name.endsWith('.tgz'))) {
 ${manifest.name}@${manifest.version}
   ${files} files, ${Math.ceil(content.length / 1024)} kB, sha512-${createHash('sha512').update(content).digest('base64')}
   repository: ${manifest.repository ?? "none: links on the registry's page would lead nowhere (--repository URL)"}
-  npm publish --access public ./dist/${file}
+  npm publish --access public --tag ${version.includes('-') ? 'next' : 'latest'} ./dist/${file}
 `);
 }
+const aliased = `lockd@npm:${publishedName}`;
+if (publishedName !== 'lockd' && !readFileSync(join(root, 'README.md'), 'utf8').includes(aliased))
+  process.stdout.write(`\nThe manual's programs import 'lockd', but the README does not install ${aliased}.\n`);
 if (process.getuid?.() !== 0 && process.env.CI_REQUIRE_ALL !== '1')
   process.stdout.write('\nTests that need root or a missing tool were skipped. The publishing workflow runs them.\n');
 process.stdout.write(

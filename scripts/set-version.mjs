@@ -7,7 +7,7 @@ import { isVersion, withVersion } from './lib/version.mjs';
 
 const version = process.argv.slice(2).join(' ').replace(/^v/, '');
 if (!isVersion(version)) {
-  process.stderr.write('usage: npm run set-version -- VERSION (such as 1.2.3)\n');
+  process.stderr.write('usage: npm run set-version -- VERSION (such as 1.2.3 or 1.2.3-rc.1)\n');
   process.exit(64);
 }
 const code = await install();

@@ -82,7 +82,7 @@ test('the protocol’s documentation lists every admin operation and refusal rea
 
 test('the install commands in the manual use the current version', () => {
   const { version } = JSON.parse(textOf('package.json')) as { readonly version: string };
-  expect(found([...pages.values()].join('\n'), /\blockd-([\d.]+)\.tgz/g)).toEqual([version]);
+  expect(found([...pages.values()].join('\n'), /\blockd-(\d[\w.-]+)\.tgz/g)).toEqual([version]);
 });
 
 test('the performance figures in the README appear in the saved benchmark results', () => {

@@ -4,7 +4,7 @@ import { readRepository } from './architecture/repository.ts';
 
 /** Separates words, both in a shell command and in an array of arguments. */
 const GAP = String.raw`(?:["',\[]* +["'\[]*)`;
-const NAME = String.raw`(?:lockd|@lockd/\w+)(?:@(?!file:|git\+)[\w.^~]+)?(?![\w@/-]|\.\w)`;
+const NAME = String.raw`(?:lockd|@lockd/\w+)(?:@(?!file:|npm:|git\+)[\w.^~]+)?(?![\w@/-]|\.\w)`;
 const RUNNER = `(?:npx|pnpx|bunx|(?:npm|bun)${GAP}(?:exec|x)|(?:pnpm|yarn)${GAP}dlx)`;
 const INSTALLER = `(?:npm|pnpm|yarn|bun)(?:${GAP}(?:-g|global))?${GAP}(?:i|install|add)`;
 const FETCHES = [
@@ -48,6 +48,7 @@ test.each([
   'node_modules/.bin/lockd status',
   'npm install ./vendor/lockd-1.0.0.tgz',
   'yarn add lockd@file:PATH/TO/lockd/dist/lockd-1.0.0.tgz',
+  'npm install lockd@npm:@acme/locks',
   '"lockd": "workspace:^"',
 ])('the check accepts: %s', (command) => {
   expect(command).not.toMatch(FETCH);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import manifest from '../package.json' with { type: 'json' };
-import { withVersion } from '../scripts/lib/version.mjs';
+import { isVersion, withVersion } from '../scripts/lib/version.mjs';
 import { readRepository } from './architecture/repository.ts';
 
 const repository = readRepository();
@@ -30,3 +30,17 @@ test('a new version leaves statements about releases alone', () => {
     './lockd-1.0.0.tgz needs lockd 0.5.0',
   );
 });
+
+test.each(['1.0.0-rc.1', '1.0.0-0', '1.0.0-beta-2.x.10'])(
+  'the prerelease %s can be set, and replaced again',
+  (early) => {
+    expect(isVersion(early)).toBe(true);
+    for (const [path, text] of repository)
+      expect(withVersion(path, withVersion(path, text, early), manifest.version), path).toBe(text);
+  },
+);
+
+test.each(['1.0', '01.0.0', '1.0.0-', '1.0.0-rc..1', '1.0.0-rc.01', '1.0.0rc1', '1.0.0+5'])(
+  '%s is refused, because npm would not publish it as written',
+  (text) => expect(isVersion(text)).toBe(false),
+);

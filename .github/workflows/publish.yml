@@ -34,7 +34,7 @@ jobs:
           name: archives
           path: |
             dist/*.tgz
-            dist/lockd-*.cdx.json
+            dist/*.cdx.json
             dist/SHA256SUMS
             dist/benchmark-on-runner.json
           if-no-files-found: error
@@ -58,7 +58,8 @@ jobs:
       - name: Create the release, unless it exists
         run: |
           source="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME"
-          gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag \
+          case "$GITHUB_REF_NAME" in *-*) prerelease=true ;; *) prerelease=false ;; esac
+          gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$prerelease" \
             --notes "See the [changelog]($source/CHANGELOG.md), and [how to install]($source/docs/start/install.md) the archive."
       - run: gh release upload "$GITHUB_REF_NAME" --clobber ./*
 
@@ -83,9 +84,11 @@ jobs:
           status=0
           for archive in ./*.tgz; do
             id=$(tar -xzOf "$archive" package/package.json | node -p 'm = JSON.parse(fs.readFileSync(0)); m.name + "@" + m.version')
+            # A plain install must not get a prerelease.
+            case "${id##*@}" in *-*) tag=(--tag next) ;; *) tag=() ;; esac
             if [ -n "$(npm view "$id" version 2>/dev/null)" ]; then
               echo "::notice::$id is on the registry already, and was skipped"
-            elif ! npm publish --provenance --access public "$archive"; then
+            elif ! npm publish --provenance --access public "$archive" "${tag[@]}"; then
               echo "::error::$id was not published"
               status=1
             fi

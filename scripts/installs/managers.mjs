@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readJson } from '../lib/root.mjs';
+import { asLockd } from '../package/contents.mjs';
 import { execute } from './execute.mjs';
 import { plugNPlayChecks } from './plug-n-play.mjs';
 
@@ -17,7 +18,11 @@ export async function managers(folder) {
   const modules = join(folder, 'node_modules');
   const yarn = join(modules, '@yarnpkg/cli-dist/bin/yarn.js');
   return [
-    { name: 'npm', takesFileUrls: true, install: (project, from) => execute('npm', ['install', from], project) },
+    {
+      name: 'npm',
+      takesFileUrls: true,
+      install: (project, from) => execute('npm', ['install', asLockd(from)], project),
+    },
     {
       name: 'pnpm',
       takesFileUrls: true,
@@ -26,7 +31,8 @@ export async function managers(folder) {
     {
       name: 'Yarn 1',
       takesFileUrls: true,
-      install: (project, from) => execute(process.execPath, [join(modules, 'yarn/bin/yarn.js'), 'add', from], project),
+      install: (project, from) =>
+        execute(process.execPath, [join(modules, 'yarn/bin/yarn.js'), 'add', asLockd(from)], project),
     },
     {
       name: 'Yarn 4, node_modules',
@@ -57,8 +63,11 @@ function installWithYarn(yarn, project, from, more) {
  */
 async function installWithPnpm(pnpm, project, from) {
   if (from.startsWith('git+')) {
-    writeFileSync(join(project, 'pnpm-workspace.yaml'), JSON.stringify({ allowBuilds: { [`lockd@${from}`]: true } }));
+    writeFileSync(
+      join(project, 'pnpm-workspace.yaml'),
+      JSON.stringify({ allowBuilds: { [`${readJson('package.json').name}@${from}`]: true } }),
+    );
   }
-  await execute(pnpm, ['add', from], project);
+  await execute(pnpm, ['add', asLockd(from)], project);
   await execute(pnpm, ['install', '--frozen-lockfile'], project);
 }

@@ -6,7 +6,8 @@ import { run } from './run.mjs';
 
 /**
  * Builds and packs a commit of this repository with its own lockfile, and calls `use` with two temporary folders: the
- * `checkout`, and `installed`, whose `node_modules` has the unpacked `packages`.
+ * `checkout`, and `installed`, whose `node_modules` has the unpacked `packages`. They are installed under their
+ * aliases, after which the archives are named, whatever the published names are.
  */
 export async function withBuiltRelease(commit, use) {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-release-'));

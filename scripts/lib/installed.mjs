@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileNameOf, publicPackages } from '../package/contents.mjs';
+import { aliasOf, fileNameOf, publicPackages } from '../package/contents.mjs';
 import { deadLinks } from '../package/pages.mjs';
-import { readJson, root } from './root.mjs';
+import { root } from './root.mjs';
 import { run, tool } from './run.mjs';
 
 // An application that uses the installed packages. Only running it shows whether an archive lacks a file that is
@@ -76,7 +76,7 @@ export async function runInstalled(archives) {
   const folder = join(root, '.tsbuild', 'installed');
   rmSync(folder, { recursive: true, force: true });
   for (const description of publicPackages) {
-    const { name } = readJson(description.folder, 'package.json');
+    const name = aliasOf(description);
     const target = join(folder, 'node_modules', name);
     mkdirSync(target, { recursive: true });
     const archive = join(archives, fileNameOf(description));

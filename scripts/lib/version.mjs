@@ -1,4 +1,7 @@
-const VERSION = String.raw`\d+\.\d+\.\d+`;
+const NUMBER = String.raw`(?:0|[1-9]\d*)`;
+/** A part of a prerelease, as in semver. In a file name, the extension is none. */
+const PART = String.raw`(?!(?:tgz|tar|cdx)\b)(?:\d*[a-zA-Z-][\da-zA-Z-]*|${NUMBER})`;
+const VERSION = String.raw`${NUMBER}\.${NUMBER}\.${NUMBER}(?:-${PART}(?:\.${PART})*)?`;
 
 /**
  * The files that repeat the current version, each with the text before it. The sources repeat it because a bundle

@@ -1,1 +1,1 @@
-export function packInto(folder: string): Promise<number>;
+export function packInto(folder: string): Promise<void>;

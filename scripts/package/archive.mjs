@@ -5,22 +5,24 @@ import { createHash } from 'node:crypto';
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readJson, root } from '../lib/root.mjs';
-import { portable, run } from '../lib/run.mjs';
-import { exportsOf, fileNameOf, publicPackages, typesVersionsOf } from './contents.mjs';
+import { portable } from '../lib/run.mjs';
+import { exportsOf, fileNameOf, publicPackages, publishedNameOf, typesVersionsOf } from './contents.mjs';
 import { writePages } from './pages.mjs';
 import { prepare, prepareRoot } from './prepare.mjs';
 
+const STAGES = join(root, '.tsbuild', 'stage');
+
 /**
- * Packs each public package into `folder`, with its SBOM, and writes SHA256SUMS. Returns an exit code. `addresses` has
- * the package.json fields that are set only at release time: `repository`, `bugs` and `homepage`.
+ * Packs each public package into `folder`, with its SBOM, and writes SHA256SUMS. `addresses` has the package.json
+ * fields that are set only at release time: `repository`, `bugs` and `homepage`.
  */
 export async function packInto(folder, addresses = {}) {
   mkdirSync(folder, { recursive: true });
   await prepareRoot();
+  rmSync(STAGES, { recursive: true, force: true });
   const stages = [];
   for (const description of publicPackages) {
-    const stage = join(root, '.tsbuild', 'stage', description.sources);
-    rmSync(stage, { recursive: true, force: true });
+    const stage = join(STAGES, description.sources);
     mkdirSync(stage, { recursive: true });
     if (description.folder === '.') copyPacked(stage);
     else await fill(stage, description);
@@ -31,15 +33,19 @@ export async function packInto(folder, addresses = {}) {
     cpSync(join(stage, 'dist', 'sbom.cdx.json'), join(folder, fileNameOf(description, 'cdx.json')));
     stages.push(stage);
   }
-  const code = await run(
-    'npm',
-    ['pack', '--ignore-scripts', '--loglevel=error', '--pack-destination', folder, ...stages],
-    {
-      stdio: ['ignore', 'ignore', 'inherit'],
-    },
-  );
-  if (code === 0) writeChecksums(folder);
-  return code;
+  const packed = pack(['--pack-destination', STAGES, ...stages]);
+  for (const description of publicPackages) {
+    const { filename } = packed.find(({ name }) => name === publishedNameOf(description));
+    cpSync(join(STAGES, filename), join(folder, fileNameOf(description)));
+  }
+  writeChecksums(folder);
+}
+
+/** Runs `npm pack`, and returns its report on each package. */
+function pack(args) {
+  const all = ['pack', '--json', '--ignore-scripts', '--loglevel=error', ...args];
+  // npm 12 prints an object by package name, and earlier versions print an array.
+  return Object.values(JSON.parse(execFileSync(...portable('npm', all, { cwd: root, encoding: 'utf8' }))));
 }
 
 /** Writes the file that `sha256sum --check` reads. */
@@ -54,10 +60,7 @@ function writeChecksums(folder) {
 
 /** Copies the root package's files into `stage`: the same files that npm packs when a user installs lockd from git. */
 function copyPacked(stage) {
-  const args = ['pack', '--dry-run', '--json', '--ignore-scripts'];
-  const listing = execFileSync(...portable('npm', args, { cwd: root, encoding: 'utf8' }));
-  // npm 12 prints an object by package name, and earlier versions print an array.
-  const [{ files }] = Object.values(JSON.parse(listing));
+  const [{ files }] = pack(['--dry-run']);
   for (const { path } of files) cpSync(join(root, path), join(stage, path));
 }
 
@@ -83,6 +86,7 @@ function manifestOf(description) {
   } = readJson(description.folder, 'package.json');
   return {
     ...manifest,
+    name: publishedNameOf(description),
     main: './dist/cjs/index.cjs',
     types: './dist/types/index.d.ts',
     typesVersions: typesVersionsOf(description),

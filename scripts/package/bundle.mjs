@@ -5,7 +5,7 @@ import { createRequire, isBuiltin } from 'node:module';
 import { basename, dirname, join, relative } from 'node:path';
 import { build, transform } from 'esbuild';
 import { readJson, root } from '../lib/root.mjs';
-import { entriesOf } from './contents.mjs';
+import { aliasOf, entriesOf, publishedNameOf } from './contents.mjs';
 import { buildWebPage, STATUS_PAGE } from './web-pages.mjs';
 import { workspace } from './workspace-plugin.mjs';
 
@@ -38,7 +38,12 @@ export async function bundle(description, folder, buildId) {
     outdir: join(dist, 'esm'),
     format: 'esm',
     splitting: true,
-    define: { 'import.meta.resolve': 'resolveBundled', LOCKD_BUILD: JSON.stringify(buildId) },
+    define: {
+      'import.meta.resolve': 'resolveBundled',
+      LOCKD_BUILD: JSON.stringify(buildId),
+      LOCKD_PACKAGE: JSON.stringify(publishedNameOf(description)),
+      LOCKD_ALIAS: JSON.stringify(aliasOf(description)),
+    },
     inject: [shim('module.mjs')],
   };
   const results = await Promise.all([
@@ -46,13 +51,13 @@ export async function bundle(description, folder, buildId) {
       ...asModules,
       // `fs` and `crypto` stay imports, so that the stubs in an application's tests do not reach lockd.
       plugins: [
-        embedOutsideWebpack,
+        installedPackage,
         fewChunks,
         ownFiles(buildId),
         importedBuiltins(/^node:(http|net)$/),
         ...forNode.plugins,
       ],
-      entryPoints: { ...entries, ...description.programs },
+      entryPoints: { ...entries, ...description.modules, ...description.programs },
       chunkNames: `[name]-[hash]-${buildId}`,
     }),
     // Bundle each worker thread separately. It then loads a few files instead of dozens of shared chunks, which would
@@ -123,7 +128,7 @@ const fewChunks = {
   name: 'few-chunks',
   setup({ onLoad, onResolve }) {
     const sources = join(root, 'packages/lockd/src');
-    const wholes = { 'client.ts': null, 'fencing.ts': null, 'redis.ts': 'client.ts' };
+    const wholes = { 'package-index.ts': null, 'client.ts': null, 'fencing.ts': null, 'redis.ts': 'client.ts' };
     onResolve({ filter: /\.ts$/ }, ({ kind, path, resolveDir }) => {
       if (kind !== 'entry-point' && kind !== 'dynamic-import') return undefined;
       const file = relative(sources, join(resolveDir, path)).replaceAll('\\', '/');
@@ -241,34 +246,13 @@ const nativeLevel = {
   },
 };
 
-/**
- * The webpack build of Next.js leaves worker threads out of its standalone output. So if webpack has bundled lockd,
- * `embed` imports the installed package instead, which Next.js then copies with all its files. Other tools that
- * use webpack, such as ncc, do not copy it.
- */
-const embedOutsideWebpack = {
-  name: 'embed-outside-webpack',
-  setup({ onLoad, onResolve }) {
-    const index = join(root, 'packages/lockd/src/index.ts');
-    onResolve({ filter: /lockd[/\\]src[/\\]index\.ts$/ }, ({ kind }) =>
-      kind === 'entry-point' ? { path: 'index', namespace: 'entry' } : undefined,
+/** Leaves the imports of the installed package in package-index.ts to the run time. */
+const installedPackage = {
+  name: 'installed-package',
+  setup({ onResolve }) {
+    onResolve({ filter: /^[^.]/ }, ({ path, kind, importer }) =>
+      kind === 'dynamic-import' && basename(importer) === 'package-index.ts' ? { path, external: true } : undefined,
     );
-    onResolve({ filter: /^lockd$/, namespace: 'entry' }, ({ path }) => ({ path, external: true }));
-    onLoad({ filter: /./, namespace: 'entry' }, () => ({
-      resolveDir: root,
-      contents: `
-        import { embed as bundled, NodeStartError } from ${JSON.stringify(index)};
-        export * from ${JSON.stringify(index)};
-        export async function embed(options) {
-          if (typeof __webpack_require__ !== 'function') return bundled(options);
-          const installed = await import(/* webpackIgnore: true */ 'lockd').catch((error) => {
-            if (!/MODULE_NOT_FOUND$/.test(error?.code)) throw error;
-            const message = 'lockd cannot find its own package: if the application is bundled, mark lockd as external (with ncc: --external lockd) and deploy all of node_modules/lockd';
-            throw new NodeStartError('configuration', message, error);
-          });
-          return installed.embed(options);
-        }`,
-    }));
   },
 };
 

@@ -1,4 +1,4 @@
-import { join } from 'node:path/posix';
+import { basename, join } from 'node:path/posix';
 import { readJson } from '../lib/root.mjs';
 
 /**
@@ -9,12 +9,14 @@ const level = 'scripts/package/shims/level.mjs';
 /**
  * The published packages. `folder` has the package.json, and `sources` is the package whose entry points are published.
  * `programs` are files that are started and not imported, and `threads` those that worker threads start.
- * `inBrowsers` names the entry points that browsers can load.
+ * `modules` replaces entry points in the ES modules for Node.js. `inBrowsers` names the entry points that browsers can
+ * load.
  */
 export const publicPackages = [
   {
     folder: '.',
     sources: 'packages/lockd',
+    modules: { index: 'packages/lockd/src/package-index.ts' },
     programs: { main: 'packages/lockd/src/cli/process.ts', level },
     threads: { 'server-worker': 'packages/lockd/src/embed/thread-bridge/server-worker.ts' },
     inBrowsers: ['client'],
@@ -24,12 +26,36 @@ export const publicPackages = [
 ];
 
 /**
- * The name that npm gives the archive of one of `publicPackages`, or that of a file beside it.
- * @type {(description: { folder: string }, extension?: string) => string}
+ * The name by which the sources, the tests and the manual import one of `publicPackages`.
+ * @type {(description: { sources: string }) => string}
  */
-export function fileNameOf({ folder }, extension = 'tgz') {
-  const { name, version } = readJson(folder, 'package.json');
-  return `${name.replace('@', '').replace('/', '-')}-${version}.${extension}`;
+export const aliasOf = ({ sources }) => readJson(sources, 'package.json').name;
+
+/**
+ * The name under which one of `publicPackages` is published. The only setting is `name` in the root's package.json.
+ * @type {(description: { folder: string }, main?: string) => string}
+ */
+export function publishedNameOf({ folder }, main = readJson('package.json').name) {
+  if (folder === '.') return main;
+  const part = basename(folder);
+  return main === 'lockd' || main.startsWith('@lockd/') ? `@lockd/${part}` : `${main}-${part}`;
+}
+
+/**
+ * The name of the archive of one of `publicPackages`, or of a file beside it. It does not depend on the published name.
+ * @type {(description: { sources: string }, extension?: string) => string}
+ */
+export function fileNameOf(description, extension = 'tgz') {
+  return `${aliasOf(description).replace('@', '').replace('/', '-')}-${readJson('package.json').version}.${extension}`;
+}
+
+/**
+ * What a package manager must be given to install the main package as `lockd`, from an archive or a git URL.
+ * @type {(source: string) => string}
+ */
+export function asLockd(source) {
+  if (readJson('package.json').name === 'lockd') return source;
+  return source.startsWith('git+') ? `lockd@${source}` : `lockd@file:${source}`;
 }
 
 const nameOf = (path) => (path === '.' ? 'index' : path.slice(2));

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { dirname, join, relative } from 'node:path';
 import { readJson, root } from '../lib/root.mjs';
 import { bundle } from './bundle.mjs';
-import { publicPackages } from './contents.mjs';
+import { publicPackages, publishedNameOf } from './contents.mjs';
 import { compileDeclarations, writeDeclarations } from './declarations.mjs';
 import { bundledPackages, licensesOf, sbomOf } from './third-party.mjs';
 
@@ -55,7 +55,8 @@ export async function prepare(description, folder) {
   writeDeclarations(description, folder);
   const packages = bundledPackages(files, readJson('package.json').devDependencies);
   writeFileSync(join(folder, 'dist', 'THIRD-PARTY-LICENSES'), licensesOf(packages));
-  writeFileSync(join(folder, 'dist', 'sbom.cdx.json'), sbomOf(readJson(description.folder, 'package.json'), packages));
+  const manifest = { ...readJson(description.folder, 'package.json'), name: publishedNameOf(description) };
+  writeFileSync(join(folder, 'dist', 'sbom.cdx.json'), sbomOf(manifest, packages));
 }
 
 /** Differs between two builds of one version, but not between two installs of one commit from git. */

@@ -11,7 +11,7 @@ import { execute } from '../../scripts/installs/execute.mjs';
 import { write } from '../../scripts/installs/programs.mjs';
 import { readJson } from '../../scripts/lib/root.mjs';
 import { reservePorts } from '../../tools/testkit/index.js';
-import { archive } from './archive.ts';
+import { installable } from './archive.ts';
 
 const TOOLS = [
   // The older two patch `http`, and the newer two patch sockets.
@@ -47,7 +47,7 @@ beforeAll(async () => {
   work = mkdtempSync(join(tmpdir(), 'lockd-tools-'));
   project = write(work, 'application', { 'package.json': JSON.stringify({ private: true, jest: { transform: {} } }) });
   cpSync(join(import.meta.dirname, 'beside-tools'), project, { recursive: true });
-  await execute('npm', ['install', '--no-audit', '--ignore-scripts', archive, ...TOOLS], project);
+  await execute('npm', ['install', '--no-audit', '--ignore-scripts', installable, ...TOOLS], project);
 });
 afterAll(() => rmSync(work, { recursive: true, force: true }));
 

@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { lockd, neighbouringPorts, until } from '../../tools/testkit/index.js';
-import { archive } from './archive.ts';
+import { installable } from './archive.ts';
 
 const EXAMPLES = fileURLToPath(new URL('../../examples/frameworks', import.meta.url));
 const SECRET = 's'.repeat(32);
@@ -36,7 +36,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
 async function install(example: string): Promise<string> {
   const cwd = join(folder, example);
   cpSync(join(EXAMPLES, example), cwd, { recursive: true });
-  await execute('npm', ['install', '--no-audit', '--no-fund', '--include=dev', archive], { cwd });
+  await execute('npm', ['install', '--no-audit', '--no-fund', '--include=dev', installable], { cwd });
   return cwd;
 }
 

@@ -8,7 +8,7 @@ import { execute } from '../../scripts/installs/execute.mjs';
 import { binary, write } from '../../scripts/installs/programs.mjs';
 import { root } from '../../scripts/lib/root.mjs';
 import { reservePorts } from '../../tools/testkit/index.js';
-import { archive } from './archive.ts';
+import { installable } from './archive.ts';
 
 const TOOLS = ['bun@1.5', 'deno@2.9'];
 const OFFLINE = { DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' };
@@ -22,7 +22,7 @@ beforeAll(async () => {
     'package.json': JSON.stringify({ name: 'application', private: true, allowScripts: { bun: true, deno: true } }),
   });
   cpSync(join(root, 'packages/lockd/test/embed/on-runtime.mjs'), join(project, 'on-runtime.mjs'));
-  await execute('npm', ['install', '--no-audit', archive, ...TOOLS], project);
+  await execute('npm', ['install', '--no-audit', installable, ...TOOLS], project);
 });
 afterAll(() => rmSync(work, { recursive: true, force: true }));
 

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { execute } from '../../scripts/installs/execute.mjs';
 import { reservePorts, Subprocess, until } from '../../tools/testkit/index.js';
 import { pages, snippetsOf } from '../documentation/pages.ts';
-import { archive } from './archive.ts';
+import { installable } from './archive.ts';
 
 const GUIDE = 'docs/guides/shutdown.md';
 const NODEMON = ['../node_modules/nodemon/bin/nodemon.js', '--no-update-notifier', '--signal', 'SIGTERM'];
@@ -37,7 +37,7 @@ let project;
 beforeAll(async () => {
   project = mkdtempSync(join(tmpdir(), 'lockd-signals-'));
   writeFileSync(join(project, 'package.json'), '{ "private": true }');
-  await execute('npm', ['install', '--no-audit', '--ignore-scripts', archive, 'execa@9', 'nodemon@3'], project);
+  await execute('npm', ['install', '--no-audit', '--ignore-scripts', installable, 'execa@9', 'nodemon@3'], project);
 });
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 

@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { root } from '../../scripts/lib/root.mjs';
 import { until as poll, reservePorts } from '../../tools/testkit/index.js';
-import { archives } from './archive.ts';
+import { installable } from './archive.ts';
 
 const STEP_TIMEOUT_MS = 120_000;
 const BLOCK = /(?<prose>[^]*?)^```(?<language>\w+)\n(?<text>[^]*?)^```$/gm;
@@ -53,7 +53,7 @@ test('every step of the tutorial succeeds and prints what the page shows', async
   project = join(work, 'lockd-tutorial');
   try {
     const page = readFileSync(join(root, 'docs/start/tutorial.md'), 'utf8')
-      .replace('PATH/TO/lockd/dist', archives)
+      .replace(/(?<=^npm install )\S+/m, installable)
       .replaceAll(/\b730([0-3])\b/g, (_all, offset) => `${port + Number(offset)}`)
       // On a busy machine, a short session could expire without Ctrl-Z.
       .replaceAll("sessionTtl: '5s'", "sessionTtl: '20s'");

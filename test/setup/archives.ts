@@ -7,10 +7,10 @@ import { packInto } from '../../scripts/package/archive.mjs';
 export async function setup(): Promise<() => void> {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-archives-'));
   const remove = (): void => rmSync(folder, { recursive: true, force: true });
-  if ((await packInto(folder)) !== 0) {
+  await packInto(folder).catch((error: unknown) => {
     remove();
-    throw new Error('the archives could not be packed');
-  }
+    throw error;
+  });
   process.env['TESTED_ARCHIVES'] = folder;
   return remove;
 }

@@ -21,7 +21,11 @@ const BUILDER = fileURLToPath(new URL('../../scripts/build-releases.mjs', import
 const LEVEL = join(PACKAGES, 'raft/node_modules/level');
 const PUBLISHED = { raft: '@lockd/raft', client: '@lockd/client', lockd: 'lockd' };
 
-const byVersion = (a, b) => a.localeCompare(b, 'en', { numeric: true });
+/** A prerelease comes before its release, because a hyphen sorts before a letter. */
+function byVersion(...versions) {
+  const [one, other] = versions.map((version) => (version.includes('-') ? version : `${version}final`));
+  return one.localeCompare(other, 'en', { numeric: true });
+}
 
 /** The releases that are built from the history. Earlier ones are archives in git. */
 export const COMMITS = JSON.parse(readFileSync(join(KEPT, 'commits.json'), 'utf8'));

@@ -40,7 +40,7 @@ export function loadBinding(prebuilds) {
   // A bundler either omits the binaries or moves them, and ncc damages them as it does so.
   const message =
     names.length > 0 && !files.some((file) => file.includes('prebuilds'))
-      ? `lockd cannot find its LevelDB binary: if the application is bundled, mark lockd as external (in Next.js: serverExternalPackages), and deploy all of node_modules/lockd`
+      ? `lockd cannot find its LevelDB binary: if the application is bundled, mark lockd as external under the name that you import (in Next.js: serverExternalPackages), and deploy its whole folder in node_modules`
       : 'lockd has no LevelDB binary for this platform: install the package "classic-level" beside it, which compiles one';
   throw new Error(message, { cause });
 }

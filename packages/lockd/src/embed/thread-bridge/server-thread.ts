@@ -276,5 +276,5 @@ function nameOf(server: ServerDescription): string {
 function missingWorker(server: ServerDescription): string {
   const isCreateNode = server.type === 'node' && server.mode.singleNode === undefined;
   const alternative = isCreateNode ? ", or pass { thread: 'caller' }" : '';
-  return `lockd cannot find the file of its worker thread: if the application is bundled, mark lockd as external and deploy all of node_modules/lockd${alternative}`;
+  return `lockd cannot find the file of its worker thread: if the application is bundled, mark lockd as external under the name that you import, and deploy its whole folder in node_modules${alternative}`;
 }

@@ -1,0 +1,1 @@
+export function asLockd(source: string): string;
