@@ -35,6 +35,7 @@ jobs:
           path: |
             dist/*.tgz
             dist/*.cdx.json
+            dist/*.tar.gz
             dist/SHA256SUMS
             dist/benchmark-on-runner.json
           if-no-files-found: error

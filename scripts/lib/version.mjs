@@ -10,7 +10,7 @@ const VERSION = String.raw`${NUMBER}\.${NUMBER}\.${NUMBER}(?:-${PART}(?:\.${PART
 const PLACES = [
   [/^(?!examples\/frameworks\/)(?:.*\/)?package\.json$/, '^  "version": "'],
   [/^packages\/\w+\/src\/.*\.ts$/, "const VERSION = '|lockd-client-js/"],
-  [/^deploy\/|^(?!CHANGELOG|bench\/results\/).*\.md$/, 'lockd(?::|-|-client-|-raft-)|"version":"'],
+  [/^deploy\/|^(?!CHANGELOG|bench\/results\/).*\.md$/, 'lockd(?::|-|-client-|-raft-|-source-maps-)|"version":"'],
 ];
 
 /** @type {(text: string) => boolean} */

@@ -9,12 +9,13 @@ import { portable } from '../lib/run.mjs';
 import { exportsOf, fileNameOf, publicPackages, publishedNameOf, typesVersionsOf } from './contents.mjs';
 import { writePages } from './pages.mjs';
 import { prepare, prepareRoot } from './prepare.mjs';
+import { SOURCE_MAPS, SOURCE_MAPS_FILE, stageSourceMaps } from './source-maps.mjs';
 
 const STAGES = join(root, '.tsbuild', 'stage');
 
 /**
- * Packs each public package into `folder`, with its SBOM, and writes SHA256SUMS. `addresses` has the package.json
- * fields that are set only at release time: `repository`, `bugs` and `homepage`.
+ * Packs each public package into `folder`, with its SBOM, and writes the source maps and SHA256SUMS. `addresses` has
+ * the package.json fields that are set only at release time: `repository`, `bugs` and `homepage`.
  */
 export async function packInto(folder, addresses = {}) {
   mkdirSync(folder, { recursive: true });
@@ -33,11 +34,14 @@ export async function packInto(folder, addresses = {}) {
     cpSync(join(stage, 'dist', 'sbom.cdx.json'), join(folder, fileNameOf(description, 'cdx.json')));
     stages.push(stage);
   }
-  const packed = pack(['--pack-destination', STAGES, ...stages]);
-  for (const description of publicPackages) {
-    const { filename } = packed.find(({ name }) => name === publishedNameOf(description));
-    cpSync(join(STAGES, filename), join(folder, fileNameOf(description)));
-  }
+  const dists = publicPackages.map((each, index) => join(each.folder === '.' ? root : stages[index], 'dist'));
+  stageSourceMaps(dists, join(STAGES, SOURCE_MAPS));
+  for (const stage of stages) rmSync(join(stage, 'dist', 'maps'), { recursive: true, force: true });
+  const packed = pack(['--pack-destination', STAGES, ...stages, join(STAGES, SOURCE_MAPS)]);
+  const deliver = (name, file) =>
+    cpSync(join(STAGES, packed.find((each) => each.name === name).filename), join(folder, file));
+  for (const description of publicPackages) deliver(publishedNameOf(description), fileNameOf(description));
+  deliver(SOURCE_MAPS, SOURCE_MAPS_FILE);
   writeChecksums(folder);
 }
 
@@ -45,7 +49,9 @@ export async function packInto(folder, addresses = {}) {
 function pack(args) {
   const all = ['pack', '--json', '--ignore-scripts', '--loglevel=error', ...args];
   // npm 12 prints an object by package name, and earlier versions print an array.
-  return Object.values(JSON.parse(execFileSync(...portable('npm', all, { cwd: root, encoding: 'utf8' }))));
+  return Object.values(
+    JSON.parse(execFileSync(...portable('npm', all, { cwd: root, encoding: 'utf8', maxBuffer: Infinity }))),
+  );
 }
 
 /** Writes the file that `sha256sum --check` reads. */
@@ -55,7 +61,10 @@ function writeChecksums(folder) {
       .update(readFileSync(join(folder, file)))
       .digest('hex');
   const files = publicPackages.flatMap((description) => [fileNameOf(description), fileNameOf(description, 'cdx.json')]);
-  writeFileSync(join(folder, 'SHA256SUMS'), files.map((file) => `${hashOf(file)}  ${file}\n`).join(''));
+  writeFileSync(
+    join(folder, 'SHA256SUMS'),
+    [...files, SOURCE_MAPS_FILE].map((file) => `${hashOf(file)}  ${file}\n`).join(''),
+  );
 }
 
 /** Copies the root package's files into `stage`: the same files that npm packs when a user installs lockd from git. */

@@ -1,24 +1,26 @@
 // Makes the `dist` of a published package: ES modules, the same as CommonJS, and modules for browsers. Other packages
 // are bundled, so an installation needs no other package and runs no script.
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createRequire, isBuiltin } from 'node:module';
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { build, transform } from 'esbuild';
 import { readJson, root } from '../lib/root.mjs';
 import { aliasOf, entriesOf, publishedNameOf } from './contents.mjs';
+import { importedBuiltins, PREBUILDS, replacements, shim } from './replacements.mjs';
 import { buildWebPage, STATUS_PAGE } from './web-pages.mjs';
 import { workspace } from './workspace-plugin.mjs';
 
-const shim = (name) => join(root, 'scripts', 'package', 'shims', name);
+const WITH_MAPS = { sourcemap: 'external', sourcesContent: false };
 
 /**
  * Makes `dist/{esm,cjs,browser,prebuilds}` in `folder`, for one of `publicPackages`. Resolves to the files that were
  * bundled. `buildId` goes into the name of each file that a running process loads later: see installation.ts.
+ * `hasMaps` adds `dist/maps`.
  */
-export async function bundle(description, folder, buildId) {
+export async function bundle(description, folder, buildId, { hasMaps = false } = {}) {
   const entries = entriesOf(description);
   const dist = join(folder, 'dist');
-  for (const part of ['esm', 'cjs', 'browser', 'prebuilds']) rmSync(join(dist, part), { recursive: true, force: true });
+  for (const part of ['esm', 'cjs', 'browser', 'prebuilds', 'maps'])
+    rmSync(join(dist, part), { recursive: true, force: true });
   const pageFiles = description.sources === 'packages/lockd' ? await buildWebPage(STATUS_PAGE) : [];
   const common = {
     absWorkingDir: root,
@@ -31,32 +33,29 @@ export async function bundle(description, folder, buildId) {
     legalComments: 'none',
     metafile: true,
     logLevel: 'warning',
+    write: false,
+    ...(hasMaps && WITH_MAPS),
   };
-  const forNode = { ...common, platform: 'node', plugins: [workspace, builtins, nativeLevel, plainMsgpackr] };
+  // The sources declare each of these constants where they use it.
+  const define = {
+    LOCKD_BUILD: JSON.stringify(buildId),
+    LOCKD_PACKAGE: JSON.stringify(publishedNameOf(description)),
+    LOCKD_ALIAS: JSON.stringify(aliasOf(description)),
+    'import.meta.workerFile': JSON.stringify(`./server-worker-${buildId}.js`),
+  };
+  const forNode = { ...common, platform: 'node', plugins: [workspace, ...replacements] };
   const asModules = {
     ...forNode,
     outdir: join(dist, 'esm'),
     format: 'esm',
     splitting: true,
-    define: {
-      'import.meta.resolve': 'resolveBundled',
-      LOCKD_BUILD: JSON.stringify(buildId),
-      LOCKD_PACKAGE: JSON.stringify(publishedNameOf(description)),
-      LOCKD_ALIAS: JSON.stringify(aliasOf(description)),
-    },
-    inject: [shim('module.mjs')],
+    define,
   };
   const results = await Promise.all([
     build({
       ...asModules,
       // `fs` and `crypto` stay imports, so that the stubs in an application's tests do not reach lockd.
-      plugins: [
-        installedPackage,
-        fewChunks,
-        ownFiles(buildId),
-        importedBuiltins(/^node:(http|net)$/),
-        ...forNode.plugins,
-      ],
+      plugins: [installedPackage, fewChunks, ownFiles(), importedBuiltins(/^node:(http|net)$/), ...forNode.plugins],
       entryPoints: { ...entries, ...description.modules, ...description.programs },
       chunkNames: `[name]-[hash]-${buildId}`,
     }),
@@ -80,8 +79,7 @@ export async function bundle(description, folder, buildId) {
       stdin: { contents: lazily(entries), resolveDir: root, sourcefile: 'all.js' },
       outfile: join(dist, 'cjs', 'all.cjs'),
       format: 'cjs',
-      plugins: [ownFiles(buildId), ...forNode.plugins],
-      define: { ...asModules.define, 'import.meta.url': 'moduleUrl' },
+      define: { ...define, 'import.meta.url': 'moduleUrl' },
       inject: [shim('module-cjs.mjs')],
     }),
     build({
@@ -94,29 +92,63 @@ export async function bundle(description, folder, buildId) {
       splitting: true,
     }),
   ]);
-  await stripWhitespace(join(dist, 'esm'));
+  await Promise.all(results.map((result) => writeOutput(result, dist)));
   for (const name of Object.keys(entries)) {
     writeFileSync(join(dist, 'cjs', `${name}.cjs`), `module.exports = require('./all.cjs')['${name}'];\n`);
   }
   const files = new Set([...pageFiles, ...results.flatMap(({ metafile }) => Object.keys(metafile.inputs))]);
-  const binding = [...files].find((file) => file.endsWith('/classic-level/binding.js'));
-  if (binding !== undefined) {
-    cpSync(join(root, dirname(binding), 'prebuilds'), join(dist, 'prebuilds'), { recursive: true });
-  }
+  if (description.programs.level !== undefined) cpSync(PREBUILDS, join(dist, 'prebuilds'), { recursive: true });
   return files;
+}
+
+/** Writes the files of a build, with their source maps in `dist/maps`. */
+async function writeOutput({ outputFiles }, dist) {
+  const texts = new Map(outputFiles.map(({ path, text }) => [relative(dist, path), text]));
+  const write = (path, text) => {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text);
+  };
+  const finish = async (file) => {
+    const built = { code: texts.get(file), map: texts.get(`${file}.map`) };
+    const { code, map } = dirname(file) === 'esm' ? await withoutWhitespace(built) : built;
+    write(join(dist, file), code);
+    if (map) write(join(dist, 'maps', `${file}.map`), map);
+  };
+  await Promise.all([...texts.keys()].filter((file) => !file.endsWith('.map')).map(finish));
 }
 
 /**
  * Comments and indentation are a third of the text, and slow down each start. Names stay for stack traces, and lines
  * stay short, because Node.js prints the line of an uncaught error. A file with a comment for webpack stays as it is.
  */
-async function stripWhitespace(folder) {
-  const strip = async (file) => {
-    const text = readFileSync(file, 'utf8');
-    if (text.includes('webpackIgnore')) return;
-    writeFileSync(file, (await transform(text, { minifyWhitespace: true, lineLimit: 160 })).code);
+async function withoutWhitespace({ code, map }) {
+  if (code.includes('webpackIgnore')) return { code, map };
+  const options = { minifyWhitespace: true, lineLimit: 160 };
+  if (map === undefined) return transform(code, options);
+  // esbuild follows the map of its input, so that the new map leads to the sources too.
+  const link = `//# sourceMappingURL=data:application/json;base64,${Buffer.from(map).toString('base64')}`;
+  return transform(`${code}${link}`, { ...options, ...WITH_MAPS });
+}
+
+/** Writes `bin/lockd.js` beside the `dist` in `folder`. */
+export async function bundleCommand(folder) {
+  const bundledMain = {
+    name: 'bundled-main',
+    setup: ({ onResolve }) =>
+      onResolve({ filter: /^\.\./ }, ({ path }) => {
+        if (path !== '../dist/cli/process.js') throw new Error(`the package has no ${path}`);
+        return { path: '../dist/esm/main.js', external: true };
+      }),
   };
-  await Promise.all(readdirSync(folder).map((name) => strip(join(folder, name))));
+  await build({
+    absWorkingDir: root,
+    entryPoints: ['packages/lockd/bin/lockd.js'],
+    outdir: join(folder, 'bin'),
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    plugins: [bundledMain],
+  });
 }
 
 /**
@@ -142,14 +174,14 @@ const fewChunks = {
 };
 
 /**
- * Makes the application's thread start only the worker of its own build, and check its files before it loads a chunk.
+ * Makes the application's thread check its files before it loads a chunk.
  */
-const ownFiles = (buildId) => ({
+const ownFiles = () => ({
   name: 'own-files',
   setup({ onLoad, initialOptions }) {
     const installation = join(root, 'packages/lockd/src/embed/thread-bridge/installation.ts');
     onLoad({ filter: /[/\\]lockd[/\\]src[/\\]embed[/\\].*\.ts$/, namespace: 'file' }, ({ path }) => {
-      const text = readFileSync(path, 'utf8').replace(/(new Worker\(new URL\('[^']+)\.js'/, `$1-${buildId}.js'`);
+      const text = readFileSync(path, 'utf8');
       const checked = text.replaceAll(/\bimport\('([^']+\.ts)'\)/g, "loadChunk('$1', () => $&)");
       const hasChunks = initialOptions.splitting === true && checked !== text;
       const contents = hasChunks ? `${checked}import { loadChunk } from ${JSON.stringify(installation)};` : text;
@@ -165,87 +197,6 @@ function lazily(entries) {
   return `module.exports = { ${getters.join(', ')} };`;
 }
 
-/** `ws` requires these modules at once, but needs them only for a connection, which a script may never open. */
-const FOR_SOCKETS = ['http', 'https', 'tls', 'zlib'];
-
-/** Each importer gets its own module of one line, because a shared one would become a file of its own. */
-const builtinFor = ({ path, importer }) => ({ path, suffix: `?${basename(importer)}`, namespace: 'builtin' });
-
-/**
- * Loads imported built-in modules at their first use. An `import` would load them at once, and would run their lazy
- * getters, which load Web Crypto and Node's own HTTP client.
- */
-const importedBuiltins = (filter) => ({
-  name: 'imported-builtins',
-  setup({ onResolve }) {
-    onResolve({ filter }, (request) => ({ ...builtinFor(request), namespace: 'lazy-builtin' }));
-  },
-});
-
-/**
- * An esbuild plugin that makes bundled CommonJS code load Node's built-in modules with `process.getBuiltinModule`,
- * which works in an ES module and which other bundlers leave alone. It also omits the optional native helpers of `ws`.
- */
-const builtins = {
-  name: 'builtins',
-  setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^[\w:/-]+$/ }, ({ path, kind, importer }) => {
-      if (kind !== 'require-call') return undefined;
-      if (FOR_SOCKETS.includes(path)) return { path, namespace: 'lazy-builtin' };
-      if (isBuiltin(path)) return builtinFor({ path, importer });
-      if (['bufferutil', 'utf-8-validate'].includes(path)) return { path, namespace: 'absent' };
-      return undefined;
-    });
-    onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
-      contents: `module.exports = process.getBuiltinModule(${JSON.stringify(path)});`,
-    }));
-    // The proxy is the prototype, because esbuild copies an imported object and keeps only its prototype.
-    onLoad({ filter: /./, namespace: 'lazy-builtin' }, ({ path }) => ({
-      contents: `
-        let loaded;
-        const load = () => (loaded ??= process.getBuiltinModule(${JSON.stringify(path)}));
-        module.exports = Object.create(new Proxy({}, { get: (_, name) => (name === '__esModule' ? undefined : load()[name]) }));`,
-    }));
-    onLoad({ filter: /./, namespace: 'absent' }, ({ path }) => ({
-      contents: `throw new Error(${JSON.stringify(`${path} is not bundled`)});`,
-    }));
-  },
-};
-
-/**
- * Replaces the loader of LevelDB's binaries, which are beside the bundle. Each binary is named in a literal
- * `new URL(…, import.meta.url)`, because bundlers and file tracers, such as those of Next.js, copy only such files.
- */
-const nativeLevel = {
-  name: 'native-level',
-  setup({ onLoad, onResolve }) {
-    onLoad({ filter: /[/\\]classic-level[/\\]binding\.js$/ }, () => ({
-      contents: `module.exports = require(${JSON.stringify(shim('level-binding.mjs'))}).loadBinding(require('prebuilds').prebuilds);`,
-    }));
-    // `loadLevelDb` needs only the addon. Unlike an import, a call that has failed can be repeated. It gets its
-    // own copy of the loader, because a shared one would become a file of its own.
-    onLoad({ filter: /[/\\]raft[/\\]src[/\\]log[/\\]system\.ts$/ }, ({ path }) => ({
-      loader: 'ts',
-      contents: `${readFileSync(path, 'utf8').replace("await import('level')", 'loadBinding(prebuilds)')}
-        import { loadBinding } from ${JSON.stringify(`${shim('level-binding.mjs')}?copy`)};
-        import { prebuilds } from 'prebuilds?copy';`,
-    }));
-    onResolve({ filter: /^prebuilds\b/ }, ({ path }) => ({ path, namespace: 'prebuilds' }));
-    onLoad({ filter: /./, namespace: 'prebuilds' }, () => {
-      const folder = join(dirname(createRequire(import.meta.url).resolve('classic-level/binding.js')), 'prebuilds');
-      const files = readdirSync(folder, { recursive: true })
-        .map((file) => String(file).replaceAll('\\', '/'))
-        .filter((file) => file.endsWith('.node'));
-      // Use getters, not arrow functions. Next.js copies the file that a `new URL()` names into its build output, but
-      // misses a URL that is the whole body of an arrow function.
-      const entries = files
-        .sort()
-        .map((file) => `get '${file}'() { return new URL('../prebuilds/${file}', import.meta.url); }`);
-      return { contents: `export const prebuilds = { ${entries.join(', ')} };` };
-    });
-  },
-};
-
 /** Leaves the imports of the installed package in package-index.ts to the run time. */
 const installedPackage = {
   name: 'installed-package',
@@ -253,15 +204,5 @@ const installedPackage = {
     onResolve({ filter: /^[^.]/ }, ({ path, kind, importer }) =>
       kind === 'dynamic-import' && basename(importer) === 'package-index.ts' ? { path, external: true } : undefined,
     );
-  },
-};
-
-/** An esbuild plugin that bundles msgpackr without its native addon, which would need an install script. */
-const plainMsgpackr = {
-  name: 'plain-msgpackr',
-  setup({ onResolve }) {
-    onResolve({ filter: /^msgpackr$/ }, ({ resolveDir }) => ({
-      path: join(dirname(createRequire(join(resolveDir, 'x')).resolve('msgpackr')), '..', 'index.js'),
-    }));
   },
 };

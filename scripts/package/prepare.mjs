@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
 import { readJson, root } from '../lib/root.mjs';
-import { bundle } from './bundle.mjs';
+import { bundle, bundleCommand } from './bundle.mjs';
 import { publicPackages, publishedNameOf } from './contents.mjs';
 import { compileDeclarations, writeDeclarations } from './declarations.mjs';
 import { bundledPackages, licensesOf, sbomOf } from './third-party.mjs';
@@ -15,7 +15,7 @@ export async function prepareRoot() {
   await unlessMade(join(root, 'dist', '.prepared'), async () => {
     if ((await compileDeclarations()) !== 0) throw new Error('the type declarations could not be made');
     await prepare(publicPackages[0], root);
-    writeCommand(root);
+    await bundleCommand(root);
   });
 }
 
@@ -27,7 +27,7 @@ export async function prepareCommand() {
   const folder = join(root, '.tsbuild', 'command');
   await unlessMade(join(folder, '.prepared'), async () => {
     await bundle(publicPackages[0], folder, buildId());
-    writeCommand(folder);
+    await bundleCommand(folder);
   });
   return join(folder, 'bin', 'lockd.js');
 }
@@ -41,17 +41,9 @@ async function unlessMade(stamp, make) {
   writeFileSync(stamp, state);
 }
 
-/** Writes `bin/lockd.js` beside the `dist` in `folder`. */
-function writeCommand(folder) {
-  const bin = join(folder, 'bin', 'lockd.js');
-  const text = readFileSync(join(root, 'packages/lockd/bin/lockd.js'), 'utf8');
-  mkdirSync(dirname(bin), { recursive: true });
-  writeFileSync(bin, text.replace('../dist/cli/process.js', '../dist/esm/main.js'), { mode: 0o755 });
-}
-
 /** Makes the `dist` of a package in `folder`, from its sources and the compiled declarations. */
 export async function prepare(description, folder) {
-  const files = await bundle(description, folder, buildId());
+  const files = await bundle(description, folder, buildId(), { hasMaps: true });
   writeDeclarations(description, folder);
   const packages = bundledPackages(files, readJson('package.json').devDependencies);
   writeFileSync(join(folder, 'dist', 'THIRD-PARTY-LICENSES'), licensesOf(packages));

@@ -341,7 +341,7 @@ function checkClocks(paths: Iterable<string>): Violation[] {
 
 // Resolves a relative import to its source file. A path into `dist` maps to the file in `src`.
 function resolveRelative(from: string, specifier: string): string {
-  const target = posix.join(posix.dirname(from), specifier);
+  const target = posix.join(posix.dirname(from), specifier.replace(/\?.*/, ''));
   return target.includes('/dist/') ? target.replace('/dist/', '/src/').replace(/\.js$/, '.ts') : target;
 }
 

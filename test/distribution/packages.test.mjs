@@ -1,13 +1,17 @@
 // Checks the packed archives: their entry points and files, and that they run.
 
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { build } from 'esbuild';
 import { describe, expect, test } from 'vitest';
+import { write } from '../../scripts/installs/programs.mjs';
 import { runInstalled } from '../../scripts/lib/installed.mjs';
-import { readJson } from '../../scripts/lib/root.mjs';
+import { readJson, root } from '../../scripts/lib/root.mjs';
 import { quietTool } from '../../scripts/lib/run.mjs';
 import { publicPackages } from '../../scripts/package/contents.mjs';
+import { replacements } from '../../scripts/package/replacements.mjs';
 import { bundledPackages } from '../../scripts/package/third-party.mjs';
 import { archiveNames, archives, archive as lockdArchive } from './archive.ts';
 
@@ -15,10 +19,10 @@ test('packing produces one npm archive for each public package', () => {
   expect(archiveNames).toHaveLength(publicPackages.length);
 });
 
-test('SHA256SUMS covers every archive and SBOM', () => {
+test('SHA256SUMS covers every archive and SBOM, and the source maps', () => {
   const checked = execFileSync('shasum', ['--check', 'SHA256SUMS'], { cwd: archives, encoding: 'utf8' });
   const others = readdirSync(archives).filter((name) => name !== 'SHA256SUMS');
-  expect(others).toHaveLength(2 * publicPackages.length);
+  expect(others).toHaveLength(2 * publicPackages.length + 1);
   expect(new Set(checked.trim().split('\n'))).toEqual(new Set(others.map((name) => `${name}: OK`)));
 });
 
@@ -30,6 +34,38 @@ test('the SBOM lists the packages that the root pins, except the build tools', (
 
 test.each([{}, { ws: '^8.0.0' }, { ws: '8.0.0' }])('the build refuses to bundle ws if the root pins %j', (pins) => {
   expect(() => bundledPackages(['node_modules/ws/index.js'], pins)).toThrow(/^ws [\d.]+ would be bundled/);
+});
+
+test('the workflow uploads every file that SHA256SUMS lists', () => {
+  const endings = readFileSync(join(root, '.github/workflows/publish.yml'), 'utf8').match(
+    /(?<=^ +dist\/\*?)[^*\s]+$/gm,
+  );
+  expect(readdirSync(archives).filter((name) => !endings.some((ending) => name.endsWith(ending)))).toEqual([]);
+});
+
+test.for([
+  ['classic-level', "require('./loader');", /classic-level does not import \S+binding/],
+  ['ws', "for (const name of ['bufferutil']) require(name);", /ws does not import absent:bufferutil/],
+  ['ws', "require('node:http');", /ws does not import lazy-builtin:http:/],
+  ['msgpackr-extract', '', /msgpackr-extract\/index.js was not replaced/],
+])('the build fails if a replacement misses %s with the code "%s"', async ([name, code, error], { onTestFinished }) => {
+  const project = mkdtempSync(join(tmpdir(), 'lockd-replacements-'));
+  onTestFinished(() => rmSync(project, { recursive: true }));
+  const folder = write(project, `node_modules/${name}`, { 'index.js': code, 'loader.js': '' });
+  const options = { absWorkingDir: root, bundle: true, metafile: true, write: false, logLevel: 'silent' };
+  const { errors } = await build({ ...options, entryPoints: [folder], plugins: replacements }).catch(
+    (failure) => failure,
+  );
+  expect(errors.map(({ text }) => text).join('\n')).toMatch(error);
+});
+
+test("the worker's file is a literal with the ID of the build, which an application's bundler can follow", () => {
+  const code = execFileSync('tar', ['-xzOf', lockdArchive, 'package/dist/esm'], {
+    encoding: 'utf8',
+    maxBuffer: Infinity,
+  });
+  const starts = code.replaceAll(/\\?\s/g, '').match(/newWorker\([^)]*\)/g);
+  expect(starts).toEqual([expect.stringMatching(/\(newURL\("\.\/server-worker-\w+\.js",import\.meta\.url\)$/)]);
 });
 
 describe.each(archiveNames)('%s', (file) => {
@@ -46,7 +82,7 @@ describe.each(archiveNames)('%s', (file) => {
     // Allow the tsconfig files of the framework examples, which are complete projects.
     const surplus = content.filter(
       (path) =>
-        /\.tsbuildinfo$|^package\/(?:test|tools)\//.test(path) ||
+        /\.(?:tsbuildinfo|map)$|^package\/(?:test|tools)\//.test(path) ||
         (/\/tsconfig[^/]*\.json$/.test(path) && !path.startsWith('package/examples/frameworks/')),
     );
     expect(surplus).toEqual([]);

@@ -15,6 +15,7 @@ import {
 import path from 'node:path';
 import { walk } from '@nodelib/fs.walk';
 import { Level } from 'level';
+import { levelUrl } from '#level-addon';
 import { claimDirectory, DATABASE_DIRECTORY } from './directory-claim.ts';
 import type { DatabaseOperation, Disk, FileSink, FileSource, LogDatabase, SlotFile } from './disk.ts';
 import { EMPTY_MANIFEST, FIRST_MANIFEST, unfinishedFrom } from './level-tail.ts';
@@ -513,7 +514,7 @@ class LevelFileSource implements FileSource {
  */
 async function openElsewhere(databasePath: string): Promise<void> {
   const program = `
-    const { Level } = await import(${JSON.stringify(import.meta.resolve('level'))});
+    const { Level } = await import(${JSON.stringify(levelUrl())});
     const level = new Level(${JSON.stringify(databasePath)}, { createIfMissing: false, valueEncoding: 'view' });
     try {
       await level.open();

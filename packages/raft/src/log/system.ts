@@ -1,6 +1,7 @@
 /** Helpers for the process and the file system. Importing this module loads neither Raft nor LevelDB. */
 import { fdatasync, fsync } from 'node:fs';
 import { type FileHandle, open, rename } from 'node:fs/promises';
+import { loadAddon } from '#level-addon';
 import { pause } from '../node/clock.ts';
 
 export { claimDirectory } from './directory-claim.ts';
@@ -99,5 +100,5 @@ export async function replaceFile(from: string, to: string): Promise<void> {
  * last thread that has loaded it, although LevelDB's own background thread never ends.
  */
 export async function loadLevelDb(): Promise<void> {
-  await import('level');
+  await loadAddon();
 }

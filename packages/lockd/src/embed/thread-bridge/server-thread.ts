@@ -236,14 +236,20 @@ export class ServerThread<Type extends keyof Servers> {
   }
 }
 
+/** The bundler defines `workerFile`, which has the ID of the build in its name: see installation.ts. */
+type BundledMeta = ImportMeta & { readonly workerFile?: string };
+
 /** Starts the server's worker thread. Throws a {@link NodeStartError}. */
 function startWorker(workerData: ThreadData, env = workerEnvironment()): Worker {
   const resourceLimits = resourceLimitsOf(workerData.server);
   // The worker gets no `execArgv`, because the application's preloads, loaders and conditions are not meant for lockd.
   const options = { name: `lockd ${nameOf(workerData.server)}`, workerData, execArgv: [], env, resourceLimits };
   try {
-    // Bundlers find the worker's file only in an expression of this form.
-    return new Worker(new URL('./server-worker.js', import.meta.url), options);
+    // Bundlers find the worker's file only in an expression of this form. In the package, the name is a literal.
+    return new Worker(
+      new URL((import.meta as BundledMeta).workerFile ?? './server-worker.js', import.meta.url),
+      options,
+    );
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     // A worker rejects process-wide flags in NODE_OPTIONS, such as --use-openssl-ca, which apply to it anyway. Retry

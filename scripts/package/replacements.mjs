@@ -1,0 +1,123 @@
+// The modules that the bundles for Node.js get instead of those that the code names. Only whole modules are replaced.
+import { readdirSync } from 'node:fs';
+import { createRequire, isBuiltin } from 'node:module';
+import { basename, dirname, join } from 'node:path';
+import { root } from '../lib/root.mjs';
+
+export const shim = (name) => join(root, 'scripts', 'package', 'shims', name);
+
+/** The folder of LevelDB's binaries. */
+export const PREBUILDS = join(dirname(createRequire(import.meta.url).resolve('classic-level/binding.js')), 'prebuilds');
+
+/** `ws` requires these modules at once, but needs them only for a connection, which a script may never open. */
+const FOR_SOCKETS = ['http', 'https', 'tls', 'zlib'];
+const NATIVE_HELPERS = ['bufferutil', 'utf-8-validate'];
+
+/** Each importer gets its own module of one line, because a shared one would become a file of its own. */
+const builtinFor = ({ path, importer }) => ({ path, suffix: `?${basename(importer)}`, namespace: 'builtin' });
+
+/**
+ * Loads imported built-in modules at their first use. An `import` would load them at once, and would run their lazy
+ * getters, which load Web Crypto and Node's own HTTP client.
+ */
+export const importedBuiltins = (filter) => ({
+  name: 'imported-builtins',
+  setup({ onResolve }) {
+    onResolve({ filter }, (request) => ({ ...builtinFor(request), namespace: 'lazy-builtin' }));
+  },
+});
+
+/**
+ * An esbuild plugin that makes bundled CommonJS code load Node's built-in modules with `process.getBuiltinModule`,
+ * which works in an ES module and which other bundlers leave alone. It also omits the optional native helpers of `ws`.
+ */
+const builtins = {
+  name: 'builtins',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^[\w:/-]+$/ }, ({ path, kind, importer }) => {
+      if (kind !== 'require-call') return undefined;
+      if (FOR_SOCKETS.includes(path)) return { path, namespace: 'lazy-builtin' };
+      if (isBuiltin(path)) return builtinFor({ path, importer });
+      if (NATIVE_HELPERS.includes(path)) return { path, namespace: 'absent' };
+      return undefined;
+    });
+    onLoad({ filter: /./, namespace: 'builtin' }, ({ path }) => ({
+      contents: `module.exports = process.getBuiltinModule(${JSON.stringify(path)});`,
+    }));
+    // The proxy is the prototype, because esbuild copies an imported object and keeps only its prototype.
+    onLoad({ filter: /./, namespace: 'lazy-builtin' }, ({ path }) => ({
+      contents: `
+        let loaded;
+        const load = () => (loaded ??= process.getBuiltinModule(${JSON.stringify(path)}));
+        module.exports = Object.create(new Proxy({}, { get: (_, name) => (name === '__esModule' ? undefined : load()[name]) }));`,
+    }));
+    onLoad({ filter: /./, namespace: 'absent' }, ({ path }) => ({
+      contents: `throw new Error(${JSON.stringify(`${path} is not bundled`)});`,
+    }));
+  },
+};
+
+/**
+ * Replaces the loader of LevelDB's binaries, which are beside the bundle. Each binary is named in a literal
+ * `new URL(…, import.meta.url)`, because bundlers and file tracers, such as those of Next.js, copy only such files.
+ */
+const nativeLevel = {
+  name: 'native-level',
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^\.\/binding$/ }, ({ resolveDir }) =>
+      basename(resolveDir) === 'classic-level' ? { path: shim('binding.cjs') } : undefined,
+    );
+    onResolve({ filter: /^#level-addon$/ }, () => ({ path: shim('level-addon.mjs') }));
+    onResolve({ filter: /^#prebuilds\b/ }, ({ path }) => ({ path: path.slice(1), namespace: 'prebuilds' }));
+    onLoad({ filter: /./, namespace: 'prebuilds' }, () => {
+      const files = readdirSync(PREBUILDS, { recursive: true })
+        .map((file) => String(file).replaceAll('\\', '/'))
+        .filter((file) => file.endsWith('.node'));
+      // Use getters, not arrow functions. Next.js copies the file that a `new URL()` names into its build output, but
+      // misses a URL that is the whole body of an arrow function.
+      const entries = files
+        .sort()
+        .map((file) => `get '${file}'() { return new URL('../prebuilds/${file}', import.meta.url); }`);
+      return { contents: `export const prebuilds = { ${entries.join(', ')} };` };
+    });
+  },
+};
+
+/** An esbuild plugin that bundles msgpackr without its native addon, which would need an install script. */
+const plainMsgpackr = {
+  name: 'plain-msgpackr',
+  setup({ onResolve }) {
+    onResolve({ filter: /^msgpackr$/ }, ({ resolveDir }) => ({
+      path: join(dirname(createRequire(join(resolveDir, 'x')).resolve('msgpackr')), '..', 'index.js'),
+    }));
+  },
+};
+
+/** For each dependency, the modules that it must import once the plugins above have worked. */
+const REPLACED_IMPORTS = {
+  'classic-level': ['scripts/package/shims/binding.cjs'],
+  ws: [...FOR_SOCKETS.map((name) => `lazy-builtin:${name}`), ...NATIVE_HELPERS.map((name) => `absent:${name}`)],
+};
+/** The original loaders of native addons, which no bundle may contain. */
+const REPLACED_FILES = /\/(?:node-gyp-build[\w-]*|msgpackr-extract)\/|\/msgpackr\/node-index\.js$/;
+
+/** Fails the build if a replacement has not matched, as can happen after an update of a dependency. */
+const allMatched = {
+  name: 'all-matched',
+  setup({ onEnd }) {
+    onEnd(({ metafile }) => {
+      const inputs = Object.entries(metafile?.inputs ?? {});
+      const problems = inputs.flatMap(([file]) => (REPLACED_FILES.test(file) ? `${file} was not replaced` : []));
+      for (const [name, expected] of Object.entries(REPLACED_IMPORTS)) {
+        const files = inputs.filter(([file]) => file.includes(`node_modules/${name}/`));
+        if (files.length === 0) continue;
+        const imported = new Set(files.flatMap(([, { imports }]) => imports.map(({ path }) => path)));
+        for (const path of expected) if (!imported.has(path)) problems.push(`${name} does not import ${path}`);
+      }
+      return { errors: problems.map((problem) => ({ text: `${problem}: update scripts/package/replacements.mjs` })) };
+    });
+  },
+};
+
+/** esbuild plugins for a build in the root, with `metafile`. */
+export const replacements = [builtins, nativeLevel, plainMsgpackr, allMatched];
