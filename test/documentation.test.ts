@@ -17,6 +17,7 @@ describe('CLI flags in the manual', () => {
   const definitions = declared.flatMap(({ syntax, aliases = [] }) => [syntax, ...aliases]).join('\n');
   const flags = found(definitions, /--[a-z][a-z-]+/g);
   const flagsOfOthers = [
+    '--access',
     '--disable-warning',
     '--entrypoint',
     '--from-literal',
@@ -36,6 +37,7 @@ describe('CLI flags in the manual', () => {
     '--rm',
     '--scale',
     '--signal',
+    '--tag',
     '--user',
     '--watch',
     '--world',

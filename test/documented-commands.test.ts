@@ -22,6 +22,7 @@ const PROGRAMS = new Set([
   'cd',
   'chmod',
   'curl',
+  'tar',
   'docker',
   'export',
   'kill',

@@ -35,8 +35,10 @@ test.each(['1.0.0-rc.1', '1.0.0-0', '1.0.0-beta-2.x.10'])(
   'the prerelease %s can be set, and replaced again',
   (early) => {
     expect(isVersion(early)).toBe(true);
-    for (const [path, text] of repository)
-      expect(withVersion(path, withVersion(path, text, early), manifest.version), path).toBe(text);
+    const damaged = [...repository].filter(
+      ([path, text]) => withVersion(path, withVersion(path, text, early), manifest.version) !== text,
+    );
+    expect(damaged.map(([path]) => path)).toEqual([]);
   },
 );
 

@@ -61,7 +61,7 @@ test.each([
 });
 
 test("every throw statement of lockd's own code maps to one in the source, also in the worker and the command", () => {
-  const files = readdirSync(join(cwd, 'node_modules/lockd/dist'), { recursive: true });
+  const files = readdirSync(join(cwd, 'node_modules/lockd/dist'), { recursive: true, encoding: 'utf8' });
   const wrong = [];
   let count = 0;
   for (const file of files.filter((name) => /\.js$|all\.cjs$/.test(name))) {

@@ -20,7 +20,7 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
   if (typeof __webpack_require__ !== 'function') return embedHere(options);
   let cause: unknown;
   const ifMissing = (error: NodeJS.ErrnoException): undefined => {
-    if (!/MODULE_NOT_FOUND$/.test(error?.code ?? '')) throw error;
+    if (!String(error?.code).endsWith('MODULE_NOT_FOUND')) throw error;
     cause ??= error;
   };
   const installed = ((await import(/* webpackIgnore: true */ LOCKD_PACKAGE).catch(ifMissing)) ??
