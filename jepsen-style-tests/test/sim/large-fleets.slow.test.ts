@@ -3,7 +3,15 @@ import type * as service from 'lockd/service';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { PodSetup } from '../../src/sim/embedded/context.ts';
 import { Fleet } from '../../src/sim/embedded/fleet.ts';
-import { blueGreen, EASY, membersFirst, oldestFirst, stopOfAll, survive } from '../../src/sim/embedded/large-fleets.ts';
+import {
+  blueGreen,
+  EASY,
+  membersFirst,
+  OVERLOADED,
+  oldestFirst,
+  stopOfAll,
+  survive,
+} from '../../src/sim/embedded/large-fleets.ts';
 import type { Pod } from '../../src/sim/embedded/pod.ts';
 import { BEGINNINGS } from '../../src/sim/embedded/scenarios.ts';
 import { runOf, simulateEmbedded } from '../../src/sim/embedded/simulation.ts';
@@ -22,14 +30,15 @@ function simulate(
   );
 }
 
-test.for(['blue-green 12, after three are ready', 'failover among 30', 'stalled voters among 40'])(
-  'a simulated fleet passes the scenario "%s"',
-  SLOW,
-  async (name) => {
-    const { failure } = await simulateEmbedded({ seed: 2, faults: [name] });
-    expect(failure?.message).toBeUndefined();
-  },
-);
+test.for([
+  'blue-green 12, after three are ready',
+  'failover among 30',
+  'stalled voters among 40',
+  'stop of 12, overloaded',
+])('a simulated fleet passes the scenario "%s"', SLOW, async (name) => {
+  const { failure } = await simulateEmbedded({ seed: 2, faults: [name] });
+  expect(failure?.message).toBeUndefined();
+});
 
 test('every voter warns if only spare instances stay, and their copies outlast the handover', SLOW, async () => {
   const { failure, counts } = await simulate(1, Fleet, (fleet) =>
@@ -37,6 +46,14 @@ test('every voter warns if only spare instances stay, and their copies outlast t
   );
   expect(failure?.message).toContain('for a leader');
   expect(counts['LOCKD_HANDOVER_FAILED']).toBe(3);
+});
+
+test('a voter warns if only spare instances stay, and no leader lasts long enough to admit them', SLOW, async () => {
+  const { failure, counts } = await simulate(2, Fleet, (fleet) =>
+    survive(fleet, 13, membersFirst, { ...OVERLOADED, stallMs: 1500 }),
+  );
+  expect(failure?.message).toContain('for a leader');
+  expect(counts['LOCKD_HANDOVER_FAILED']).toBeGreaterThan(0);
 });
 
 describe('beside lockd 0.7.0', async () => {

@@ -9,8 +9,8 @@ const READY_MS = 180_000;
 const MAX_CONNECTIONS_PER_INSTANCE = 4;
 
 export interface Conditions {
-  /** Whether every node stalls for 100 to 300 ms at each step, while instances stop. */
-  readonly isSlow: boolean;
+  /** While instances stop, every node stalls at each step, for between a third of this time and all of it. */
+  readonly stallMs: number;
   /** How much of the leader's time it takes to copy the log to one new member. */
   readonly copyMs: number;
   /** The time within which the instances get SIGTERM. */
@@ -21,25 +21,27 @@ export interface Conditions {
 }
 
 /** `handoverMs` is that of the documented shutdown handler. */
-export const EASY: Conditions = { isSlow: false, copyMs: 0, spreadMs: 400, handoverMs: 8000, skewMs: 0 };
-const HARSH: Conditions = { ...EASY, isSlow: true, copyMs: 3000 };
+export const EASY: Conditions = { stallMs: 0, copyMs: 0, spreadMs: 400, handoverMs: 8000, skewMs: 0 };
+const HARSH: Conditions = { ...EASY, stallMs: 300, copyMs: 3000 };
+/** Leaders do not last, and most requests on a new connection time out. */
+export const OVERLOADED: Conditions = { ...EASY, stallMs: 750 };
 
 type Change = (orchestrator: Orchestrator, fleet: Fleet) => Promise<void>;
 
 /** Starts and stops many instances at once. Their disks end with them. */
 class Orchestrator {
   readonly #fleet: Fleet;
-  readonly #conditions: Conditions;
+  readonly conditions: Conditions;
 
   constructor(fleet: Fleet, conditions: Conditions) {
     this.#fleet = fleet;
-    this.#conditions = conditions;
+    this.conditions = conditions;
   }
 
   /** Starts instances, and waits until `ready` of them have been ready. */
   async add(count: number, ready: number = count): Promise<Pod[]> {
     const fleet = this.#fleet;
-    const { skewMs } = this.#conditions;
+    const { skewMs } = this.conditions;
     const start = (): Pod => fleet.start({ wallOffsetMs: fleet.chance.below(2 * skewMs + 1) - skewMs });
     const pods = Array.from({ length: count }, start);
     let pending = pods;
@@ -54,15 +56,15 @@ class Orchestrator {
   async stop(pods: readonly Pod[]): Promise<number> {
     const fleet = this.#fleet;
     const { world, chance } = fleet;
-    const { isSlow, spreadMs, handoverMs } = this.#conditions;
+    const { stallMs, spreadMs, handoverMs } = this.conditions;
     const isOver = (): boolean => pods.every(({ isAlive }) => !isAlive);
     const stall = (pod: Pod): void => {
       if (isOver() || !pod.isAlive) return;
-      const stallUs = chance.between(100_000, 300_000);
+      const stallUs = chance.between(Math.floor((1000 * stallMs) / 3), 1000 * stallMs);
       pod.thread?.process.stall(stallUs);
       world.in(stallUs + 5000, () => stall(pod));
     };
-    if (isSlow) for (const pod of fleet.pods) stall(pod);
+    if (stallMs > 0) for (const pod of fleet.pods) stall(pod);
     await fleet.pass(chance.below(1000));
     const signals = pods.map((pod) => ({ pod, atUs: world.nowUs + chance.below(1000 * spreadMs) }));
     for (const { pod, atUs } of signals) {
@@ -114,7 +116,8 @@ export const stopOfAll: Change = async (orchestrator, fleet) => {
     pods.some(({ leads, controller }) => leads && controller?.service?.peers().every(({ isConnected }) => isConnected)),
   );
   const longestMs = await orchestrator.stop(pods);
-  expectThat(longestMs <= 10_000, `a stop of all fits into 10 s, but took ${longestMs} ms`);
+  const isOverloaded = orchestrator.conditions.stallMs > HARSH.stallMs;
+  expectThat(isOverloaded || longestMs <= 10_000, `a stop of all fits into 10 s, but took ${longestMs} ms`);
   for (const { volume, domain } of pods) fleet.start({ volume, domain });
 };
 
@@ -213,7 +216,7 @@ function drawn(sizes: readonly number[], change: Change, fixed: Partial<Conditio
   return scenario((fleet) => {
     const { chance } = fleet;
     const conditions = {
-      isSlow: chance.oneIn(2),
+      stallMs: chance.oneIn(2) ? HARSH.stallMs : 0,
       copyMs: chance.pick([0, 1000]),
       spreadMs: chance.pick([50, 400, 3000]),
     };
@@ -239,6 +242,7 @@ export const LARGE_FLEET_SCENARIOS: Readonly<Record<string, Scenario>> = {
   'blue-green 30': exact(30, blueGreen),
   'blue-green 12, after three are ready': exact(12, earlyBlueGreen),
   'blue-green 12, clocks off by an hour': exact(12, blueGreen, { ...HARSH, skewMs: 3_600_000, handoverMs: 25_000 }),
+  'stop of 12, overloaded': exact(12, stopOfAll, OVERLOADED),
   'scale 10 to 3': exact(10, anyOrder),
   'scale 30 to 3': exact(30, oldestFirst),
   'crash loop among 12': exact(12, crashingRelease(2000)),

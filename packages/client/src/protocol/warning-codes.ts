@@ -172,7 +172,7 @@ export const WARNINGS = {
   },
   LOCKD_HANDOVER_FAILED: {
     meaning:
-      '`leave()` or `close()` has stopped waiting while the instance is still a voter, although other instances stay, or have not announced that they leave. If a quorum of the voters exits like this, grants stop, and records can be lost.',
+      '`leave()` or `close()` has stopped waiting while the instance is still a voter, although other instances stay or have crashed. If a quorum of the voters exits like this, grants stop, and records can be lost.',
     cure: 'Keep the data directory, and run `lockd status`. If there is no leader, restart the instance with that directory. Raise `handover` and the grace period, or stop fewer instances at a time.',
   },
   LOCKD_NEW_CLUSTER: {

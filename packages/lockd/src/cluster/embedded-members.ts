@@ -1,6 +1,7 @@
 import { membersOf, type NodeId } from '@lockd/raft';
 import type { MemberAddress, TurnSchedule } from '@lockd/raft/node';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
+import type { PeerTransport } from '../peers/peer-transport.ts';
 import { Autopilot, type AutopilotDependencies, type Roster } from './autopilot.ts';
 import {
   type Applicant,
@@ -19,6 +20,7 @@ const REQUEST_VALID_MS = 2000;
 const APPLYING_VALID_MS = 10_000;
 
 export interface EmbeddedMembersDependencies extends AutopilotDependencies {
+  readonly transport: AutopilotDependencies['transport'] & Pick<PeerTransport, 'isLeaving'>;
   readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly levels: Pick<LevelKeeper, 'requiredLevel'>;
   readonly addresses: Pick<PeerAddresses, 'onDiscovered'>;
@@ -138,10 +140,10 @@ export class EmbeddedMembers implements Roster {
     return awaitsCopies(request, this.#withReports(this.autopilot.members()));
   }
 
-  /** Returns the members and applicants that have not asked this leader to leave. */
+  /** Returns the members that have not asked this leader to leave. */
   staying(): NodeId[] {
     const members = membersOf(this.#dependencies.driver.status().configuration);
-    return [...new Set([...members, ...this.#applicants.keys()])].filter((name) => this.leavingMs(name) === undefined);
+    return members.filter((name) => this.leavingMs(name) === undefined);
   }
 
   leavingMs(name: NodeId): number | undefined {
@@ -181,10 +183,18 @@ export class EmbeddedMembers implements Roster {
     return lastIndex > 0 && lastIndex <= driver.status().appliedIndex;
   }
 
-  /** Adds what the members have reported. A member with an unreachable peer port cannot become a voter. */
+  /**
+   * Adds what the members have reported. A member with an unreachable peer port cannot become a voter. Neither can one
+   * that has announced its leaving on the peer link, although its request may need seconds for a new connection.
+   */
   #withReports(members: readonly MemberView[]): MemberView[] {
+    const { transport } = this.#dependencies;
+    // A kept voter that has exited counts as failed instead.
+    const hasAnnounced = ({ name, isVoter, isHealthy }: MemberView): boolean =>
+      transport.isLeaving(name) && (isHealthy || !isVoter);
     return members.map((member) => ({
       ...member,
+      leavingMs: member.leavingMs ?? (hasAnnounced(member) ? 0 : undefined),
       isHealthy: member.isHealthy && !this.#unreached.has(member.name),
       isApplying: this.#applying.has(member.name),
       isHurried: this.#leaving.get(member.name)?.isHurried,

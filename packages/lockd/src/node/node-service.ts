@@ -28,6 +28,16 @@ const DRAIN_MS = 500;
 /** The link to a member that has merely frozen closes before this time. */
 const IGNORED_MS = 7000;
 
+/** Another member, as this node knows it. */
+export interface Peer {
+  readonly name: string;
+  readonly client: string | null;
+  readonly isConnected: boolean;
+  /** Whether it has ever run a node. An instance may exit between its admission and that start. */
+  readonly hasStarted: boolean;
+  readonly isLeaving: boolean;
+}
+
 /**
  * A node for which the caller provides the network listeners and the storage. Call `open` first, and call `start` once
  * peers and clients can reach the node. Then pass connections to `acceptClient` and `acceptPeer`.
@@ -148,13 +158,17 @@ export class NodeService {
    * Returns the other members, and whether this node has a link to each. For a leader, a link counts only if the member
    * responds to its heartbeats. After a disk was cloned, that member may lead the same term, and ignore them.
    */
-  peers(): { readonly name: string; readonly client: string | null; readonly isConnected: boolean }[] {
+  peers(): Peer[] {
     const { transport, driver, clock } = this.#parts;
     const nowMs = clock.nowMs();
     const isConnected = (node: NodeId): boolean =>
       transport.isConnected(node) && nowMs - (driver.progressOf(node)?.lastHeardMs ?? nowMs) < IGNORED_MS;
     const others = this.members().filter(({ name }) => name !== this.name);
-    return others.map(({ name, client }) => ({ name, client, isConnected: isConnected(name as NodeId) }));
+    return others.map(({ name, client }) => {
+      const node = name as NodeId;
+      const hasStarted = (driver.instanceOf(node) ?? transport.lastVersionOf(node)) !== undefined;
+      return { name, client, isConnected: isConnected(node), hasStarted, isLeaving: transport.isLeaving(node) };
+    });
   }
 
   /** Returns the lock history, merged from all members. Resolves to undefined if too many reads are in progress. */
@@ -171,6 +185,11 @@ export class NodeService {
   /** Handles the join and leave requests of embedded instances. Undefined unless `hasSeats` is set. */
   get seats(): Pick<EmbeddedMembers, 'join' | 'leave' | 'isKept' | 'staying' | 'awaitsCopies'> | undefined {
     return this.#parts.embeddedMembers;
+  }
+
+  /** Announces to the other members whether this node's embedded instance is leaving. */
+  setLeaving(isLeaving: boolean): void {
+    this.#parts.transport.setLeaving(isLeaving);
   }
 
   /** Call this with the peer addresses that discovery has found, by member name. */

@@ -47,7 +47,13 @@ export type PeerItem =
   | { readonly kind: 'snapshot'; readonly transfer: SnapshotTransfer }
   | { readonly kind: 'probe'; readonly probe: JoinProbe }
   | { readonly kind: 'app'; readonly payload: AppPayload }
-  | { readonly kind: 'ping'; readonly stamp?: Stamp; readonly isDiskFull?: true; readonly health?: string };
+  | {
+      readonly kind: 'ping';
+      readonly stamp?: Stamp;
+      readonly isDiskFull?: true;
+      readonly health?: string;
+      readonly isLeaving?: true;
+    };
 
 /** Timestamps in a ping, used to measure the round-trip time. Nodes before 0.3.0 ignore them. */
 export interface Stamp {
@@ -224,10 +230,17 @@ export const PING: Item = [ITEM.ping];
 
 /**
  * Encodes a ping with timestamps. It also reports whether the sender's disk is full, and its `HealthReport` as JSON if
- * that has changed. Nodes before 0.4.0 ignore these two fields.
+ * that has changed. Nodes before 0.4.0 ignore these two fields, and those before 0.8.0 ignore `isLeaving`.
  */
-export function encodeStamp({ sentUs, echoUs, heldUs }: Stamp, isDiskFull = false, health?: string): Item {
-  if (health !== undefined) return [ITEM.ping, sentUs, echoUs, heldUs, isDiskFull, Buffer.from(health)];
+export function encodeStamp(
+  { sentUs, echoUs, heldUs }: Stamp,
+  isDiskFull = false,
+  health?: string,
+  isLeaving = false,
+): Item {
+  const report = health !== undefined && Buffer.from(health);
+  if (isLeaving) return [ITEM.ping, sentUs, echoUs, heldUs, isDiskFull, report, true];
+  if (report !== false) return [ITEM.ping, sentUs, echoUs, heldUs, isDiskFull, report];
   return isDiskFull ? [ITEM.ping, sentUs, echoUs, heldUs, true] : [ITEM.ping, sentUs, echoUs, heldUs];
 }
 
@@ -437,6 +450,7 @@ function decodeItem(item: unknown, from: NodeId, to: NodeId): PeerItem {
         stamp: { sentUs: integer(fields[1]), echoUs: integer(fields[2]), heldUs: integer(fields[3]) },
         ...(fields[4] === true ? { isDiskFull: true } : undefined),
         ...(isBytes(fields[5]) ? { health: Buffer.from(fields[5]).toString() } : undefined),
+        ...(fields[6] === true ? { isLeaving: true } : undefined),
       };
     default:
       throw new MalformedFrame(`unknown item ${String(fields[0]).slice(0, 40)}`);

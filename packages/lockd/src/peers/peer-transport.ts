@@ -66,6 +66,8 @@ export class PeerTransport implements Transport, AppSender {
   readonly #outboxes = new Map<string, Outbox>();
   /** Round-trip histograms by peer name. They are kept across reconnects, so that their counts never decrease. */
   readonly #roundTrips = new Map<NodeId, Histogram>();
+  readonly #leavers = new Set<NodeId>();
+  #isLeaving = false;
   #dependencies: TransportDependencies | undefined;
   #dirty: Outbox[] = [];
   /** The cluster level that the connected peers were last checked to support. */
@@ -115,6 +117,7 @@ export class PeerTransport implements Transport, AppSender {
   setPeers(peers: ReadonlyMap<NodeId, readonly string[]>): void {
     this.#links.setPeers(peers);
     for (const peer of this.#roundTrips.keys()) if (!peers.has(peer)) this.#roundTrips.delete(peer);
+    for (const peer of this.#leavers) if (!peers.has(peer)) this.#leavers.delete(peer);
   }
 
   isConnected(peer: NodeId): boolean {
@@ -134,6 +137,21 @@ export class PeerTransport implements Transport, AppSender {
   /** Whether a connected peer reports that its disk is full. Always false for a version before 0.4.0. */
   isDiskFull(peer: NodeId): boolean {
     return this.#outboxes.get(peer)?.isPeerDiskFull === true;
+  }
+
+  /** Announces to all peers, at once and in later pings, whether this node's instance is leaving the cluster. */
+  setLeaving(isLeaving: boolean): void {
+    if (isLeaving === this.#isLeaving) return;
+    this.#isLeaving = isLeaving;
+    for (const [peer, { meter }] of this.#outboxes) {
+      meter.stampSoon();
+      this.#queueControl(peer as NodeId, PING);
+    }
+  }
+
+  /** Whether a peer last announced that it is leaving. It may have exited since. Always false before 0.8.0. */
+  isLeaving(peer: NodeId): boolean {
+    return this.#leavers.has(peer);
   }
 
   /** Returns "name: error" for each unreachable peer, for display. */
@@ -332,7 +350,7 @@ export class PeerTransport implements Transport, AppSender {
       const health = this.#dependencies?.health?.();
       const changed = health === outbox.sentHealth ? undefined : health;
       outbox.sentHealth = health;
-      items.unshift(encodeStamp(stamp, this.#dependencies?.isDiskFull?.(), changed));
+      items.unshift(encodeStamp(stamp, this.#dependencies?.isDiskFull?.(), changed, this.#isLeaving));
     }
     const frame = packFrame(items);
     this.#framesSent.add();
@@ -381,6 +399,8 @@ export class PeerTransport implements Transport, AppSender {
           if (item.stamp === undefined || outbox === undefined) break;
           outbox.meter.onStamp(item.stamp, preciseMs(this.#options.clock));
           outbox.isPeerDiskFull = item.isDiskFull === true;
+          if (item.isLeaving === true) this.#leavers.add(from);
+          else this.#leavers.delete(from);
           if (item.health !== undefined) outbox.peerHealth = decodeHealthReport(item.health);
           break;
         }

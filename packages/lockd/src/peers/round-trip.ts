@@ -36,6 +36,11 @@ export class RoundTripMeter {
     return { sentUs: microseconds(nowMs), echoUs, heldUs };
   }
 
+  /** Makes the next frame carry timestamps, however recent the last ones are. */
+  stampSoon(): void {
+    this.#stampedMs = Number.NEGATIVE_INFINITY;
+  }
+
   onStamp({ sentUs, echoUs, heldUs }: Stamp, nowMs: number): void {
     this.#echoUs = sentUs;
     this.#receivedMs = nowMs;

@@ -20,6 +20,7 @@ const HEALTHY = {
   isConnected: true,
   isRegistered: true,
   isDiskFull: false,
+  isLeaving: false,
   sinceMs: 0,
 };
 type Peer = Partial<typeof HEALTHY>;
@@ -55,6 +56,7 @@ function leaderOf(names: string, peers: Record<string, Peer> = {}) {
     versionOf: (name: string) => (peer(name).isConnected ? { sinceMs: peer(name).sinceMs } : undefined),
     lastVersionOf: (name: string) => ({ failureDomain: `machine-${name}`, sinceMs: peer(name).sinceMs }),
     isDiskFull: (name: string) => peer(name).isDiskFull,
+    isLeaving: (name: string) => peer(name).isLeaving,
   };
   const addresses = { onDiscovered: vi.fn<() => void>() };
   const roster = new EmbeddedMembers({
@@ -354,4 +356,9 @@ describe('the members of a standalone cluster', () => {
       expect(roster.addressOf(nodeId('C'))).toMatchObject(address);
     },
   );
+});
+
+test('a leaver that has only announced it on its peer link loses its vote, and gets none', () => {
+  const { tick } = leaderOf('A B C d e', { C: { isLeaving: true }, d: { isLeaving: true } });
+  expect(tick(500)).toEqual(['add-voter e, add-learner C']);
 });

@@ -180,7 +180,7 @@ export interface MembershipAnswer extends Pick<Report, 'term' | 'members' | 'ind
   readonly isKept?: true | undefined;
   /** Set with `full` until three newer instances have caught up. Absent before 0.8.0. */
   readonly awaitsCopies?: true | undefined;
-  /** For a leaver that must wait: the names of the members and applicants that are not leaving. Absent before 0.8.0. */
+  /** For a leaver that must wait: the names of the members that are not leaving. Absent before 0.8.0. */
   readonly staying?: readonly string[] | undefined;
 }
 

@@ -3,6 +3,7 @@
  */
 
 import type { JoinStatus } from '../../../cluster/autopilot-policy.ts';
+import type { Peer } from '../../../node/node-service.ts';
 import type { Commit, Unreachable } from '../../discovery/control-connection.ts';
 import type { AnswerTo, Refusal } from '../../discovery/control-table.ts';
 import { conclude, type DiscoveryResult, shortList } from '../../discovery/discovery-result.ts';
@@ -130,7 +131,7 @@ export interface InstanceState {
   readonly isReached: boolean;
   /** Whether an answer of a leader has ever made the instance ready. */
   readonly wasReady: boolean;
-  /** The members that have asked to leave since this instance did. A new leader does not know those that have exited. */
+  /** The members that a leader has named as leaving. Those before 0.8.0 do not announce it themselves. */
   readonly leavers: readonly string[];
   /**
    * When this instance last had a leader. It lags while the controller rests, so durations come from `leaderlessMs`.
@@ -162,7 +163,9 @@ export interface LocalView {
   /** Client URL of the leader, if the node knows it. */
   readonly leaderUrl: string | undefined;
   /** The other members in the node's configuration. */
-  readonly peers: readonly { readonly name: string; readonly client: string | null; readonly isConnected: boolean }[];
+  readonly peers: readonly Peer[];
+  /** While this instance is leaving: the client URLs of the instances that are calling it, and stay. */
+  readonly stayingCallers: readonly string[];
   readonly isDiskFull: boolean;
   /** Whether `lockd init` has reserved the instance. */
   readonly isReserved: boolean;
@@ -269,11 +272,26 @@ export function withLeaving(state: InstanceState, view: LocalView, isLeaving: bo
 export function isKept(state: InstanceState, view: LocalView, minVoters: number | undefined): boolean {
   if (state.phase === 'staying' || state.phase === 'left') return false;
   if (state.contact?.isKept === true) return true;
-  // On overloaded machines, an election can take longer. It is worth the wait if a member could take the vote.
-  const hasSuccessor = view.peers.some(
-    ({ name, isConnected }) => isConnected && view.successors.includes(name) && !state.leavers.includes(name),
-  );
+  // On overloaded machines, an election can take longer. It is worth the wait if an instance could take the vote.
+  const hasSuccessor =
+    sparesOf(view).length > 0 ||
+    stayingPeers(state, view).some(({ name, isConnected }) => isConnected && view.successors.includes(name));
   return minVoters === 3 && leaderlessMs(state, view) >= TIMING.leaderlessLeaveMs && !(view.isVoter && hasSuccessor);
+}
+
+/** A member that has crashed or frozen counts as staying. */
+function stayingPeers({ leavers }: InstanceState, { peers }: LocalView): Peer[] {
+  return peers.filter(({ name, hasStarted, isLeaving }) => hasStarted && !isLeaving && !leavers.includes(name));
+}
+
+/** Returns the addresses of the staying instances that have no node yet, and so cannot announce anything. */
+function sparesOf(view: LocalView): string[] {
+  const started = startedClients(view);
+  return view.stayingCallers.filter((client) => !started.includes(client)).map(addressOf);
+}
+
+export function startedClients({ peers }: LocalView): string[] {
+  return peers.flatMap(({ client, hasStarted }) => (hasStarted && client !== null ? client : []));
 }
 
 /**
@@ -285,16 +303,16 @@ export function handoverProblem(
   view: LocalView,
   minVoters: number | undefined,
 ): string | undefined {
-  const { phase, contact, leavers } = state;
+  const { phase, contact } = state;
   if (phase !== 'leaving' || !view.isVoter) return undefined;
-  const peers = view.peers.map(({ name }) => name);
-  // A leader before 0.8.0 does not list who stays, but it removes the learners that leave.
-  const listed = contact?.staying ?? (contact?.seat === 'waiting' ? view.successors : peers);
-  const staying = listed.filter((name) => !leavers.includes(name));
-  const isVoter = (name: string): boolean => peers.includes(name) && !view.successors.includes(name);
-  const keepsVoters = (minVoters === 3 || contact?.isKept === true) && peers.some(isVoter);
-  const candidates = keepsVoters ? staying.filter((name) => !isVoter(name)) : staying;
-  const isQuorumStaying = staying.filter(isVoter).length >= 2;
+  const isVoter = (name: string): boolean => !view.successors.includes(name);
+  const staying = stayingPeers(state, view).map(({ name }) => name);
+  // Members before 0.8.0 do not announce that they leave. Their leader does not list them either, but removes learners.
+  const isLeaderOld = contact?.seat === 'waiting' && contact.staying === undefined;
+  const voters = isLeaderOld ? [] : staying.filter(isVoter);
+  const keepsVoters = minVoters === 3 || contact?.isKept === true;
+  const candidates = [...(keepsVoters ? [] : voters), ...staying.filter((name) => !isVoter(name)), ...sparesOf(view)];
+  const isQuorumStaying = voters.length >= 2;
   if (candidates.length === 0 || (contact?.isKept === true && isQuorumStaying)) return undefined;
   if (!view.hasLeader) return 'it reaches no leader';
   if (freshContact(state, view)?.seat !== 'waiting')

@@ -60,6 +60,7 @@ import {
   observe,
   type ProbeKind,
   probePlan,
+  startedClients,
   TIMING,
   withCaller,
   withDisplacement,
@@ -75,6 +76,7 @@ import { declareInstanceMetrics } from './instance-metrics.ts';
 import { Member, type MemberEnvironment, type MemberRecord, type OnlyVoter } from './member.ts';
 import { Pause } from './pause.ts';
 import { forkWarnings, isEvidence, isTwin, type Verdict, verdictOn, verdictOnOnlyVoter } from './split-brain.ts';
+import { StayingCallers } from './staying-callers.ts';
 
 /** Extends an instance with what an orchestrator's API knows. */
 export interface Platform {
@@ -139,6 +141,7 @@ export class Controller {
   readonly #pause: Pause;
   /** Callbacks that resolve the pending calls of `leave`. */
   readonly #onLeft = new Set<() => void>();
+  readonly #stayingCallers: StayingCallers;
   #state: InstanceState;
   /** The name under which this instance asks to join, while it runs no node. */
   #nextName: string;
@@ -165,6 +168,7 @@ export class Controller {
     this.#state = initialState(clock.nowMs());
     this.#portChecks = new PeerPortChecks(clock, environment.node.dialPeer);
     this.#earlyPeers = new EarlyPeers(clock);
+    this.#stayingCallers = new StayingCallers(clock);
     declareInstanceMetrics(this.#metrics, () => this.report());
     this.#pause = new Pause(clock);
     const node = { ...environment.node, log, status: () => this.status(), onChange: () => this.#pause.shorten() };
@@ -265,8 +269,11 @@ export class Controller {
     const state = withLeaving(this.#state, this.#view(), isLeaving);
     if (state === this.#state) return;
     this.#state = state;
-    if (isLeaving) this.#init.abort();
-    else this.#isHurried = false;
+    this.service?.setLeaving(isLeaving);
+    if (isLeaving) {
+      this.#stayingCallers.onLeaving(startedClients(this.#view()));
+      this.#init.abort();
+    } else this.#isHurried = false;
     this.#pause.wake();
   }
 
@@ -479,6 +486,7 @@ export class Controller {
       hasLeader,
       leaderUrl: hasLeader ? service?.leaderUrl : undefined,
       peers: service?.peers() ?? [],
+      stayingCallers: this.#state.phase === 'leaving' ? this.#stayingCallers.list() : [],
       isDiskFull: this.#member.diskShortage !== undefined,
       isReserved: this.#init.isReserved,
     };
@@ -503,6 +511,8 @@ export class Controller {
   #observe(): void {
     this.#state = observe(this.#state, this.#view());
     const { service } = this;
+    // The node may have started after the request to leave.
+    if (this.#state.phase === 'leaving') service?.setLeaving(true);
     if (service !== undefined) this.#earlyPeers.release((socket) => service.acceptPeer(socket));
     if (this.#onLeft.size > 0 && (this.hasLeft || this.isKept)) for (const onLeft of this.#onLeft) onLeft();
   }
@@ -672,9 +682,9 @@ export class Controller {
   // Requests from other instances and from lockd init ----------------------------------------------------------------
 
   readonly #handlers: ControlHandlers = {
-    report: (args) => (args.replaces === undefined ? this.#answerProbe(args) : this.#init.reportLogs(args)),
-    join: (args) => this.#answerMembership('join', args),
-    leave: (args) => this.#answerMembership('leave', args),
+    report: (args, from) => (args.replaces === undefined ? this.#answerProbe(args, from) : this.#init.reportLogs(args)),
+    join: (args, from) => this.#answerMembership('join', args, from),
+    leave: (args, from) => this.#answerMembership('leave', args, from),
     process: (args, from) => this.#environment.processes?.answer(args, from) ?? unsupported('process'),
     abandon: (args) => this.#answerAbandon(args),
     reserve: (_, from) => this.#refuseIfStopped() ?? this.#init.reserve(from),
@@ -690,14 +700,18 @@ export class Controller {
     return this.#state.phase === 'stopped' ? refused('stopping', 'the instance is shutting down') : undefined;
   }
 
-  #answerProbe({ caller }: Received<'report'>): AnswerTo<'report'> {
+  #answerProbe({ caller }: Received<'report'>, from: Connection): AnswerTo<'report'> {
     const own = this.report();
     const fields = (caller ?? {}) as Fields;
-    if (isReport(fields) && clientUrlProblem(fields.client) === undefined) this.#onCaller(own, fields);
+    if (isReport(fields) && clientUrlProblem(fields.client) === undefined) this.#onCaller(own, fields, from);
     return { ok: true, ...own };
   }
 
-  #onCaller(own: Report, caller: Report): void {
+  #onCaller(own: Report, caller: Report, from: Connection): void {
+    // Discovery may list this instance under a second name, so that it calls itself.
+    const isOther = caller.id !== own.id && caller.cluster?.id === own.cluster?.id;
+    const couldJoin = isOther && caller.isLeaving !== true && caller.isDiskFull !== true;
+    this.#stayingCallers.onCall(caller.client, from, couldJoin);
     this.#onReachedBy(caller.client);
     if (this.#environment.hasFixedPeers === true && own.leader === null)
       this.#state = withCaller(this.#state, caller, this.#clock.nowMs());
@@ -720,7 +734,7 @@ export class Controller {
     return { ok: true };
   }
 
-  #answerMembership(op: 'join' | 'leave', args: Received<typeof op>): AnswerTo<typeof op> {
+  #answerMembership(op: 'join' | 'leave', args: Received<typeof op>, from?: Connection): AnswerTo<typeof op> {
     const { service, record } = this.#member;
     const view = this.#view();
     const request = membershipRequestIn(args);
@@ -729,6 +743,7 @@ export class Controller {
     // The sender may have a stale address, which now belongs to an instance of another cluster.
     if (args.clusterId !== clusterOf(this.#state, view)?.id)
       return refused('another-cluster', 'the contacted instance is not in this cluster');
+    if (from !== undefined) this.#stayingCallers.onCall(request.client, from, op === 'join');
     const isLeader = record?.cluster.id === args.clusterId && service?.isServing === true;
     const check = isLeader && op === 'join' && args.isReached === false ? this.#checkPort(request) : undefined;
     const seat = isLeader ? service.seats?.[op]({ ...request, isUnreached: check?.isReached === false }) : undefined;

@@ -33,6 +33,7 @@ function instance(given: Given): [InstanceState, LocalView] {
       ...view,
       peers: [],
       successors: [],
+      stayingCallers: [],
       isRemoved: false,
       isVoter: false,
       isDiskFull: false,
@@ -54,7 +55,13 @@ const probed = (agoMs: number, more: Partial<InstanceState['discovery']> = {}): 
   discovery: { ...initialState(0).discovery, atMs: NOW - agoMs, sampledMs: NOW - agoMs, ...more },
 });
 const failed = (agoMs: number): Given => ({ storeFailure: { reason: 'EIO', atMs: NOW - agoMs } });
-const peer = (name: string, isConnected: boolean) => ({ name, client: name, isConnected });
+const peer = (name: string, isConnected: boolean) => ({
+  name,
+  client: name,
+  isConnected,
+  hasStarted: true,
+  isLeaving: false,
+});
 const silent = (client: string) => ({ unreachable: [{ client, reason: 'no response', isRefused: false }] });
 const missing = (forMs: number): Given => ({ missingSinceMs: NOW - forMs, peers: [peer('a', false)] });
 const among = (length: number): Given =>

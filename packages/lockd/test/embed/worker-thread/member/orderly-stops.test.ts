@@ -3,6 +3,7 @@ import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { isVoter } from '../../../../src/embed/discovery/protocol.ts';
 import type { Platform } from '../../../../src/embed/worker-thread/member/controller.ts';
 import { LeftLog, type LeftStore } from '../../../../src/embed/worker-thread/member/left-log.ts';
+import type { NodeService } from '../../../../src/node/node-service.ts';
 import { Fleet, type Instance } from './fleet.ts';
 
 let fleet: Fleet;
@@ -225,6 +226,21 @@ describe.for([undefined, 3] as const)('the problem of a handover, with minVoters
       expect(controller.handoverProblem).toBeUndefined();
       kill();
     }
+  });
+
+  test('is absent in a stop of all without a leader, unless a learner stays after all', async () => {
+    const [a, b, c] = await fleet.cluster('a', 'b', 'c');
+    const d = await fleet.start('d');
+    await fleet.ready(d);
+    for (const { controller } of [a, b, c, d])
+      vi.spyOn(controller.service as NodeService, 'seats', 'get').mockReturnValue(undefined);
+    for (const { controller } of [d, c, b, a]) controller.setLeaving(true);
+    await fleet.time.pass(20);
+    for (const { kill } of [a, b]) kill();
+    await fleet.time.pass(4000);
+    expect(c.controller.handoverProblem).toBeUndefined();
+    d.controller.setLeaving(false);
+    await fleet.until(() => c.controller.handoverProblem === 'it reaches no leader');
   });
 
   test('is absent in a serial shutdown', async () => {
