@@ -16,8 +16,9 @@ const guideOf = (framework: string): string => `docs/guides/${framework}.md`;
 
 /** Declarations of the variables and modules that the snippets use without defining them. */
 const SURROUNDINGS = `
-declare module '@opentelemetry/api' { export const metrics: any; }
+declare module '@opentelemetry/api' { export const metrics: any, trace: any; }
 declare module 'node-sqlite3-wasm';
+declare module 'prom-client';
 declare module 'cron';
 declare module 'croner';
 declare module 'node-cron';
@@ -29,15 +30,15 @@ declare const connect: typeof import('lockd/client').connect;
 declare const client: import('lockd/client').LockClient;
 declare const locks: import('lockd').EmbeddedClient;
 declare const lock: import('lockd/client').HeldLock;
-declare const isRetryable: typeof import('lockd/fencing').isRetryable;
-declare const admin: any, pool: any, pg: any, tx: any, sql: any, server: any, seat: any, Redlock: any, oldRedis: any;
-declare const db: any, createOrder: any, startConsumer: any;
+declare const fence: import('lockd/fencing').SqlFence;
+declare const admin: any, pg: any, tx: any, sql: any, server: any, seat: any, Redlock: any, oldRedis: any;
+declare const app: any, db: any, createOrder: any, startConsumer: any;
+declare const pool: { getConnection(): Promise<any> };
 declare function hostname(): string;
 declare function save(...values: any[]): Promise<void>;
 declare function sendInvoices(...values: any[]): Promise<void>;
 declare function invoicesOnce(scheduledAt: Date): Promise<void>;
 declare function tick(term: import('lockd/client').HeldLock): Promise<void>;
-declare function transaction(lock: import('lockd/client').HeldLock): Promise<void>;
 declare function work(): Promise<void>;
 `;
 

@@ -2,7 +2,10 @@ import { invalid } from '../errors/errors.ts';
 import { WatchedPromise } from '../errors/watched-promise.ts';
 import { canonicalName, nameProblem, thrownText, warnOnce } from '../protocol/index.ts';
 import { FenceConflict, isRetryable, nestedErrors, StaleToken } from './errors.ts';
+import { borrowFromMysql } from './mysql-pool.ts';
+import { borrowFromPg } from './pg-pool.ts';
 import { type Raise, type SqlDialect, STALE_ROW, STATEMENTS, type Statement } from './statements.ts';
+import { type FencePool, otherPoolError, runTransaction } from './transaction.ts';
 
 /** The fields of a lock that the guard uses. A `HeldLock` has them, and so does its JSON form in another process. */
 export interface FencedLock {
@@ -68,6 +71,26 @@ export interface SqlFence {
    * ```
    */
   guard<Result>(lock: FencedLock, query: Query<Result>): Guarded<Result>;
+  /**
+   * Runs `fn` in a transaction that begins with `guard`, on a connection from a pool of pg or `mysql2/promise`. Resolves
+   * with the result of `fn` once the transaction is committed. On any error, it rolls back and rejects, without a retry.
+   * Await every statement, and send it on the connection that `fn` receives: those on `pool` are not fenced.
+   *
+   * Rejects like `guard`, and with the errors of `fn` and the database. Rejects with LOCKD_INVALID if the transaction
+   * has ended before `fn`, as after a caught deadlock, and for any other kind of pool: use `guard` with those.
+   *
+   * @example
+   * ```ts
+   * await client.withLock('seat:12', (lock) =>
+   *   fence.transaction(pool, lock, (db) => db.query('UPDATE seats SET taken = true WHERE id = 12')),
+   * );
+   * ```
+   */
+  transaction<Connection, Value>(
+    pool: FencePool<Connection>,
+    lock: FencedLock,
+    fn: (connection: Connection) => Value | PromiseLike<Value>,
+  ): Promise<Value>;
 }
 
 /**
@@ -94,7 +117,7 @@ export function sqlFence(dialect: SqlDialect, options: SqlFenceOptions = {}): Sq
     throw invalid(`\`requireTransaction\` needs PostgreSQL: with ${dialect}, the guard cannot detect a transaction`);
 
   function* guardSteps(lock: FencedLock, isAwaited: () => boolean): Steps<void> {
-    const rows = rowsOf(checkLock(lock));
+    const rows = rowsOf(checkLock(lock, 'guard(lock, query)'));
     const statements = raise(
       rows.map(({ key }) => key),
       String(lock.token),
@@ -140,17 +163,28 @@ export function sqlFence(dialect: SqlDialect, options: SqlFenceOptions = {}): Sq
     );
   }
 
-  return {
-    createTable,
-    guard: <Result>(lock: FencedLock, query: Query<Result>) => {
-      if (typeof query !== 'function') throw invalid('guard(lock, query) needs a function that runs a statement');
-      let guarded: WatchedPromise<void> | undefined;
-      const steps = guardSteps(lock, () => guarded?.isAwaited ?? true);
-      const running = run(steps, query, steps.next());
-      if (running !== undefined) guarded = new WatchedPromise((resolve) => resolve(running));
-      return guarded as Guarded<Result>;
-    },
+  function guard<Result>(lock: FencedLock, query: Query<Result>): Guarded<Result> {
+    if (typeof query !== 'function') throw invalid('guard(lock, query) needs a function that runs a statement');
+    let guarded: WatchedPromise<void> | undefined;
+    const steps = guardSteps(lock, () => guarded?.isAwaited ?? true);
+    const running = run(steps, query, steps.next());
+    if (running !== undefined) guarded = new WatchedPromise((resolve) => resolve(running));
+    return guarded as Guarded<Result>;
+  }
+
+  const transaction: SqlFence['transaction'] = async (pool, lock, fn) => {
+    const call = 'transaction(pool, lock, fn)';
+    if (dialect === 'sqlite') throw otherPoolError('supports the pools of pg and mysql2, but not SQLite');
+    if (typeof fn !== 'function') throw invalid(`${call} needs a function to run`);
+    const { name } = checkLock(lock, call);
+    const borrowed = await (dialect === 'postgresql' ? borrowFromPg(pool, name) : borrowFromMysql(pool, name));
+    return await runTransaction(borrowed, async () => {
+      await guard(lock, borrowed.query);
+      return await fn(borrowed.connection as Parameters<typeof fn>[0]);
+    });
   };
+
+  return { createTable, guard, transaction };
 }
 
 /** A generator that yields SQL statements, and receives the result or the error of each. */
@@ -217,9 +251,9 @@ function isPromise(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as PromiseLike<unknown> | null | undefined)?.then === 'function';
 }
 
-function checkLock(lock: FencedLock): FencedLock {
+function checkLock(lock: FencedLock, call: string): FencedLock {
   if (typeof lock?.name !== 'string' || !Number.isSafeInteger(lock.token) || lock.token < 1)
-    throw invalid('guard(lock, query) needs a held lock, or its { name, token } with the fencing token as a number');
+    throw invalid(`${call} needs a held lock, or its { name, token } with the fencing token as a number`);
   if (typeof (lock.prefix ?? '') !== 'string') throw invalid("a lock's `prefix` must be a string");
   return lock;
 }

@@ -24,7 +24,7 @@ const pathOf = (path: string): string => fileURLToPath(new URL(`../../../../${pa
 const PAGE = readFileSync(pathOf('docs/guides/fencing.md'), 'utf8');
 const SNIPPETS = [...PAGE.matchAll(/```js\n([^]*?)```/g)].map(([, code]) => code as string);
 const TEMPLATE = SNIPPETS.find((code) => code.includes('const template'));
-const POOL_EXAMPLE = SNIPPETS.find((code) => code.includes('pool.connect()'));
+const POOL_EXAMPLE = SNIPPETS.find((code) => code.includes('fence.transaction('));
 const LINES = [...PAGE.matchAll(/^\| (.+?) \| (.+?) \| `(\(\w+, \w+\) => .+?)` \|$/gm)].map(
   ([, libraries = '', databases = '', code = '']) => ({ libraries: libraries.split(', '), databases, code }),
 );

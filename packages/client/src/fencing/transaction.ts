@@ -1,0 +1,59 @@
+/** Runs one guarded transaction on a connection of a pool. The drivers' files have what differs between them. */
+import { invalid, LockdError } from '../errors/errors.ts';
+
+/** A `Pool` of pg, or a pool of `mysql2/promise`. */
+export type FencePool<Connection> =
+  // Without the second overload, TypeScript does not infer pg's connection.
+  | { readonly totalCount: number; connect(): Promise<Connection>; connect(callback: never): void }
+  | { getConnection(): Promise<Connection> };
+
+/** A connection that was borrowed for one transaction. */
+export interface Borrowed {
+  /** The argument of the application's function. */
+  readonly connection: unknown;
+  readonly query: (sql: string, values: string[]) => Promise<unknown>;
+  begin(): Promise<void>;
+  /** Rejects unless the transaction of `begin` was still open, and has been committed. */
+  commit(): Promise<void>;
+  rollBack(): Promise<void>;
+  release(isBroken: boolean): void;
+}
+
+export async function runTransaction<Value>(borrowed: Borrowed, work: () => Promise<Value>): Promise<Value> {
+  let isBroken = false;
+  try {
+    await borrowed.begin();
+    const value = await work();
+    await borrowed.commit();
+    return value;
+  } catch (error) {
+    await borrowed.rollBack().catch(() => {
+      isBroken = true;
+    });
+    throw error;
+  } finally {
+    borrowed.release(isBroken);
+  }
+}
+
+export function otherPoolError(problem: string): LockdError {
+  return invalid(
+    `transaction(pool, lock, fn) ${problem}. With anything else, such as an ORM or a single connection, begin the transaction yourself, and call \`guard\` in it`,
+  );
+}
+
+export function rolledBackError(lockName: string, cause?: unknown): LockdError {
+  return new LockdError(
+    'LOCKD_INVALID',
+    `the database has rolled back the transaction of lock ${JSON.stringify(lockName)}, because a statement failed, but the function has continued: await each statement, and rethrow its error`,
+    { retryable: false, outcome: 'not-applied', cause },
+  );
+}
+
+export function endedEarlyError(lockName: string, cause?: unknown): LockdError {
+  return new LockdError(
+    'LOCKD_INVALID',
+    `the transaction of lock ${JSON.stringify(lockName)} has ended before its function, so only a part of the work may be committed: await each statement, rethrow its error, and send no COMMIT, ROLLBACK or, in MySQL, schema change. To control the transaction yourself, use \`guard\``,
+    { retryable: false, outcome: 'unknown', cause },
+  );
+}

@@ -1,0 +1,197 @@
+import { isRetryable, type SqlDialect, StaleToken, sqlFence } from '@lockd/client/fencing';
+import withCallbacks from 'mysql2';
+import mysql from 'mysql2/promise';
+import pg from 'pg';
+import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test } from 'vitest';
+import { type Database, openDatabase, rowsOf, SERVERS, type Session } from './databases.ts';
+
+interface Connection {
+  query(sql: string): Promise<unknown>;
+}
+
+const lock = { name: 'seat', token: 7 };
+const ignore = (): void => {};
+const add = (id: number): string => `INSERT INTO sales VALUES (${id})`;
+const take = (id: number): string => `UPDATE seats SET taken = taken + 1 WHERE id = ${id}`;
+
+test.each<[SqlDialect, string, () => unknown]>([
+  ['postgresql', 'a pg.Client', () => new pg.Client()],
+  ['postgresql', 'a pool of mysql2', () => mysql.createPool({ socketPath: '/absent' })],
+  ['postgresql', 'undefined', ignore],
+  ['mysql', 'a pg.Pool', () => new pg.Pool()],
+  ['mysql', 'a callback pool of mysql2', () => withCallbacks.createPool({ socketPath: '/absent' })],
+  ['mysql', 'another callback pool', () => ({ getConnection: (done: () => void) => done() })],
+  ['mysql', 'a pool of other connections', () => ({ getConnection: async () => ({}) })],
+  ['sqlite', 'any pool', () => new pg.Pool()],
+])('for %s, %s gets an error that names guard', async (dialect, _, create) => {
+  await expect(sqlFence(dialect).transaction(create() as never, lock, ignore)).rejects.toMatchObject({
+    code: 'LOCKD_INVALID',
+    message: expect.stringContaining('`guard`'),
+  });
+});
+
+describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name) => {
+  const isPg = name === 'PostgreSQL';
+  const fence = sqlFence(isPg ? 'postgresql' : 'mysql');
+  let database: Database;
+  let other: Session;
+  /** Has one connection, so that a leak blocks the next transaction. */
+  let pool: pg.Pool | mysql.Pool;
+
+  beforeAll(async () => {
+    database = await openDatabase(name);
+    other = await database.connect();
+    const { place } = database;
+    pool = isPg
+      ? new pg.Pool({ host: place, user: 'postgres', database: 'postgres', max: 1 }).on('error', ignore)
+      : mysql.createPool({
+          socketPath: place,
+          user: 'root',
+          database: 'test',
+          connectionLimit: 1,
+          multipleStatements: true,
+        });
+    await other.query(fence.createTable);
+    await other.query('CREATE TABLE sales (id int PRIMARY KEY)');
+    await other.query('CREATE TABLE seats (id int PRIMARY KEY, taken int)');
+    await other.query(`INSERT INTO seats VALUES ${Array.from({ length: 50 }, (_, id) => `(${id}, 0)`).join()}`);
+  });
+  beforeEach(async () => void (await other.query('DELETE FROM sales')));
+  afterAll(async () => {
+    await Promise.all([pool.end(), other.close()]);
+    await database.stop();
+  });
+
+  const run = (fn: (db: Connection) => unknown, token = lock.token) =>
+    fence.transaction<Connection, unknown>(pool, { ...lock, token }, fn);
+  /** Also shows that the pool is still usable, and commits whatever was left open in it. */
+  const sales = async (): Promise<unknown[]> => {
+    await run(ignore);
+    return (await rowsOf(other.query('SELECT id FROM sales ORDER BY id'))).map(({ id }) => id);
+  };
+
+  test('it commits, and does not call the function of a former holder', async () => {
+    expect(await run((db) => db.query(add(1)).then(() => 'sold'))).toBe('sold');
+    await expect(run(() => expect.unreachable(), 6)).rejects.toBeInstanceOf(StaleToken);
+    expect(await sales()).toEqual([1]);
+  });
+
+  test('it rolls back, and rethrows the error of the function', async () => {
+    const error = new Error('declined');
+    await expect(run((db) => db.query(add(1)).then(() => Promise.reject(error)))).rejects.toBe(error);
+    expect(await sales()).toEqual([]);
+  });
+
+  test('a caught duplicate key commits the rest only if the database has kept it', async () => {
+    const result = await run(async (db) => {
+      await db.query(add(1));
+      await db.query(add(1)).catch(ignore);
+    }).catch(String);
+    expect([result, await sales()]).toEqual(isPg ? [expect.stringContaining('has rolled back'), []] : [undefined, [1]]);
+  });
+
+  test('a savepoint lets the function recover from an error', async () => {
+    await run(async (db) => {
+      for (const sql of [add(1), 'SAVEPOINT a', add(1), 'ROLLBACK TO SAVEPOINT a', add(2)])
+        await db.query(sql).catch(ignore);
+    });
+    expect(await sales()).toEqual([1, 2]);
+  });
+
+  test.each([[['ROLLBACK']], [['ROLLBACK', 'BEGIN', add(2)]], [['SELECT 1; ROLLBACK']], [[`${add(2)}; ROLLBACK`]]])(
+    'it rejects after the function has sent %j',
+    async (statements) => {
+      const result = run(async (db) => {
+        for (const sql of [add(1), ...statements]) await db.query(sql).catch(ignore);
+      });
+      await expect(result).rejects.toMatchObject({ code: 'LOCKD_INVALID', outcome: 'unknown' });
+      expect(await sales()).toEqual([]);
+    },
+  );
+
+  test('it rejects after a ROLLBACK that was not awaited', async () => {
+    await expect(run((db) => void db.query('ROLLBACK'))).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+  });
+
+  test('a connection that the server ends causes a rejection, and is replaced', async () => {
+    const result = run(async (db) => {
+      await db.query(add(1));
+      const [own] = await rowsOf(db.query(`SELECT ${isPg ? 'pg_backend_pid' : 'connection_id'}() AS id`));
+      const id = Number(own?.['id']);
+      await other.query(isPg ? `SELECT pg_terminate_backend(${id}, 60000)` : `KILL ${id}`);
+      await db.query(add(2)).catch(ignore);
+    });
+    await expect(result).rejects.toThrow(/connection|socket|EPIPE|ECONNRESET/i);
+    expect(await sales()).toEqual([]);
+  });
+
+  test("the function gets the driver's type of connection, on which no listener is left behind", async () => {
+    const countListeners = () =>
+      fence.transaction(pool as pg.Pool, lock, (db) => {
+        expectTypeOf(db).toEqualTypeOf<pg.PoolClient>();
+        return db.eventNames().map((event) => db.listenerCount(event));
+      });
+    expect(await countListeners()).toEqual(await countListeners());
+  });
+
+  if (isPg) return;
+
+  /** `take(2)` in `fn` ends in a deadlock. MySQL rolls back the transaction that has changed fewer rows. */
+  async function withDeadlock(fn: (db: mysql.PoolConnection) => Promise<unknown>): Promise<unknown> {
+    await other.query('BEGIN');
+    await other.query('UPDATE seats SET taken = taken + 1 WHERE id > 1');
+    let blocked: unknown;
+    const result = await fence
+      .transaction(pool as mysql.Pool, lock, async (db) => {
+        await db.query(add(1));
+        await db.query(take(0));
+        blocked = other.query(take(0));
+        await fn(db).catch(ignore);
+      })
+      .catch((error: unknown) => error);
+    await blocked;
+    await other.query('ROLLBACK');
+    return result;
+  }
+
+  test.each<[string, (db: mysql.PoolConnection) => Promise<unknown>]>([
+    ['returns', (db) => db.query(take(2))],
+    ['writes on', (db) => db.execute(take(2)).catch(() => db.execute(add(2)))],
+    ['has sent further writes', (db) => Promise.allSettled([db.query(take(2)), db.query(add(2))])],
+    ['begins anew', (db) => db.query(take(2)).catch(() => db.beginTransaction().then(() => db.query(add(2))))],
+    [
+      'uses prepared statements',
+      async (db) => {
+        const statements = [await db.prepare(take(2)), await db.prepare(add(2))];
+        for (const statement of statements) await statement.execute([]).catch(ignore);
+      },
+    ],
+  ])('if the function catches a deadlock and %s, nothing is written, and the error is retryable', async (_, fn) => {
+    const error = await withDeadlock(fn);
+    expect(error).toMatchObject({ code: 'LOCKD_INVALID', outcome: 'not-applied', cause: { errno: 1213 } });
+    expect([isRetryable(error), await sales()]).toEqual([true, []]);
+  });
+
+  test('it rejects after a deadlock that a procedure or the callback connection has caught', async () => {
+    const handler = 'DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END';
+    const catchers: ((db: mysql.PoolConnection) => Promise<unknown>)[] = [
+      (db) => new Promise((done) => (db.connection as unknown as withCallbacks.Connection).query(take(2), done)),
+    ];
+    // The test's MariaDB has no system tables, and therefore only anonymous procedures.
+    if (name === 'MariaDB') catchers.push((db) => db.query(`BEGIN NOT ATOMIC ${handler}; SELECT 1; ${take(2)}; END`));
+    for (const fn of catchers) expect(await withDeadlock(fn)).toMatchObject({ code: 'LOCKD_INVALID' });
+    expect(await sales()).toEqual([]);
+  });
+
+  test('queued statements keep their values, and a statement after the end is refused', async () => {
+    const kept = await fence.transaction(pool as mysql.Pool, lock, async (db) => {
+      const values = [0];
+      await Promise.all([1, 2].map((id) => db.query('INSERT INTO sales VALUES (?)', values.fill(id))));
+      await db.query('SELECT 0 AS serverStatus; DO 0');
+      await db.execute('SELECT 0 AS serverStatus');
+      return db;
+    });
+    await expect(kept.query(add(3))).rejects.toThrow('await each statement');
+    expect(await sales()).toEqual([1, 2]);
+  });
+});
