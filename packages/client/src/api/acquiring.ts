@@ -21,8 +21,10 @@ import {
   wireOptions,
 } from './options/lock-options.ts';
 import type { OuterCall } from './options/option-names.ts';
+import type { Tracer } from './options/tracer.ts';
 import { LOCK } from './results.ts';
 import type { Shutdown } from './shutdown.ts';
+import { hasWaitSpan, withWaitSpan } from './spans.ts';
 
 interface Hooks {
   /** Called when the request has been queued. */
@@ -49,6 +51,7 @@ export interface ClientParts {
   readonly holding: HoldingContext;
   readonly sections: CriticalSections;
   readonly shutdown: Shutdown;
+  readonly tracer: Tracer | undefined;
   readonly acquiring: Acquiring;
 }
 
@@ -59,6 +62,7 @@ export class Acquiring {
   readonly #holding: HoldingContext;
   readonly #sections: CriticalSections;
   readonly #shutdown: Shutdown;
+  readonly #tracer: Tracer | undefined;
   readonly #deadlockAfterMs: number;
 
   constructor(parts: Omit<ClientParts, 'acquiring'>, deadlockAfterMs: number) {
@@ -67,6 +71,7 @@ export class Acquiring {
     this.#holding = parts.holding;
     this.#sections = parts.sections;
     this.#shutdown = parts.shutdown;
+    this.#tracer = parts.tracer;
     this.#deadlockAfterMs = deadlockAfterMs;
   }
 
@@ -117,6 +122,21 @@ export class Acquiring {
     options: AcquireLockOptions | undefined,
     extra: AcquireOptions | undefined,
     hooks?: Hooks,
+  ): Promise<Answer | undefined> {
+    const request = (): Promise<Answer | undefined> =>
+      this.#request(call, answers, name, wireNames, options, extra, hooks);
+    if (this.#tracer === undefined || !hasWaitSpan(call)) return request();
+    return withWaitSpan(this.#tracer, name, [options, hooks], request);
+  }
+
+  #request<Answer>(
+    call: string | OuterCall,
+    answers: Answers<Answer>,
+    name: string,
+    wireNames: string | readonly string[],
+    options: AcquireLockOptions | undefined,
+    extra: AcquireOptions | undefined,
+    hooks: Hooks | undefined,
   ): Promise<Answer | undefined> {
     // A closing client still accepts the re-entry of a held lock, because it continues work that has already begun.
     if (!(options?.reentrant instanceof HeldLock && options.reentrant.held)) this.#shutdown.refuseFromOutside();

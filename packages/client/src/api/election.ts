@@ -1,10 +1,11 @@
-import { closedError, invalid, LockdError } from '../errors/errors.ts';
+import { closedError, LockdError } from '../errors/errors.ts';
 import { type HolderInfo, LIMITS, type WarningCode, warnOnce } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import type { ClientParts } from './acquiring.ts';
 import { lossBehind } from './critical-sections.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { CallOptions } from './options/call-options.ts';
+import { checkIsObject, functionAndOptions } from './options/checks.ts';
 import type { AcquireLockOptions } from './options/lock-options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { LOCK } from './results.ts';
@@ -59,9 +60,20 @@ export class Election {
    * });
    * ```
    */
-  async run<Value>(lead: LockBody<Value>, options: CandidateOptions = {}): Promise<Value> {
-    if (typeof lead !== 'function') throw invalid('election(name).run(lead, options?) needs a function to run');
-    if ((options as AcquireLockOptions | null)?.wait !== undefined)
+  run<Value>(options: CandidateOptions | undefined, lead: LockBody<Value>): Promise<Value>;
+  /**
+   * Waits until this client is elected, and calls `lead`, which must return when `term.signal` aborts. The options may
+   * also come first.
+   */
+  run<Value>(lead: LockBody<Value>, options?: CandidateOptions): Promise<Value>;
+  async run<Value>(
+    first: LockBody<Value> | CandidateOptions | undefined,
+    second?: LockBody<Value> | CandidateOptions,
+  ): Promise<Value> {
+    const usage = 'election(name).run(options?, lead)';
+    const [lead, options] = functionAndOptions<LockBody<Value>, AcquireLockOptions>(usage, first, second);
+    if (lead === second) checkIsObject(options, '{ signal }');
+    if (options?.wait !== undefined)
       warnOnce('LOCKD_INVALID', '`election.run` ignores `wait`: pass a `signal`, such as AbortSignal.timeout(5000)');
     const { core, sections, shutdown, acquiring } = this.#parts;
     if (shutdown.hasBegun) {

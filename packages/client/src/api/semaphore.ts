@@ -3,9 +3,9 @@ import { invalid, LockdError } from '../errors/errors.ts';
 import type { Answers } from '../locks/answers.ts';
 import { LIMITS } from '../protocol/index.ts';
 import type { ClientParts } from './acquiring.ts';
-import type { HeldLock } from './held-lock.ts';
+import type { HeldLock, LockBody } from './held-lock.ts';
 import { type CallOptions, checkCallOptions } from './options/call-options.ts';
-import { checkIsObject, shown } from './options/checks.ts';
+import { checkIsObject, functionAndOptions, shown } from './options/checks.ts';
 import type { AcquireLockOptions } from './options/lock-options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { LOCK, TRY, type TryResult } from './results.ts';
@@ -82,14 +82,21 @@ export class Semaphore {
    *
    * @example
    * ```ts
-   * await client.semaphore('exports', { limit: 3 }).withPermit(() => runExport(), { wait: '1m' });
+   * await client.semaphore('exports', { limit: 3 }).withPermit({ wait: '1m' }, () => runExport());
    * ```
    */
+  withPermit<Value>(options: PermitOptions | undefined, body: LockBody<Value>): Promise<Value>;
+  /** Runs `body` while holding a permit. The options may also come first. */
+  withPermit<Value>(body: LockBody<Value>, options?: PermitOptions): Promise<Value>;
   async withPermit<Value>(
-    body: (permit: HeldLock) => Value | PromiseLike<Value>,
-    options?: PermitOptions,
+    first: LockBody<Value> | PermitOptions | undefined,
+    second?: LockBody<Value> | PermitOptions,
   ): Promise<Value> {
-    if (typeof body !== 'function') throw invalid('withPermit(body, options?) needs a function to run');
+    const [body, options] = functionAndOptions<LockBody<Value>, PermitOptions>(
+      'withPermit(options?, body)',
+      first,
+      second,
+    );
     return await this.#parts.sections.run('withPermit', this.#request('withPermit', LOCK, options), body);
   }
 

@@ -96,7 +96,7 @@ export function traceWait(request: TracedRequest, since: Instant, clock: Pick<Cl
  * Whether the request failed because the lock was busy. A wait timeout with a `cause` means instead that the cluster
  * did not respond.
  */
-function isBusy(error: unknown): boolean {
+export function isBusy(error: unknown): boolean {
   if (!(error instanceof LockdError)) return false;
   return error.code === 'LOCKD_BUSY' || (error.code === 'LOCKD_WAIT_TIMEOUT' && error.cause === undefined);
 }

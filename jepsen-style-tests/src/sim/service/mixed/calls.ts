@@ -180,7 +180,7 @@ const LOCKS = {
     body: 'locked',
     run: (scope, { limit, ...step }) =>
       underLock(scope, step, { names: [step.name], style: 'body', limit }, ({ name, options, body }) =>
-        scope.actor.client.semaphore(name, { limit }).withPermit(body, permitsWithin(limit, options)),
+        scope.actor.client.semaphore(name, { limit }).withPermit(permitsWithin(limit, options), body),
       ),
   }),
   acquirePermit: call({

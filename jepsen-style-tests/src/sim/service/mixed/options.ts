@@ -134,6 +134,7 @@ export const CONNECT = {
   clientName: ['generated'],
   signal: skipped('has no effect on a connected client'),
   onReleaseError: OF_THE_OBSERVER,
+  tracer: OF_THE_OBSERVER,
   onListenerError: OF_THE_OBSERVER,
   credentials: NO_AUTHENTICATION,
   credentialsFile: NO_AUTHENTICATION,

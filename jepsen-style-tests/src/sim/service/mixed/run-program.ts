@@ -1,6 +1,6 @@
 /** Runs one generated program on the test cluster of `lockd/testing`. */
 import { AsyncResource } from 'node:async_hooks';
-import { type LockClient, LockdError } from '@lockd/client';
+import { type ConnectOptions, type LockClient, LockdError } from '@lockd/client';
 import { LATEST_LEVEL, type OpenTestCluster, TestCluster } from 'lockd/service';
 import { Violation } from '../../world/violation.ts';
 import { runSteps } from './calls.ts';
@@ -46,6 +46,7 @@ class ProgramRun implements Stage {
   readonly #outside = new AsyncResource('ProgramRun');
   readonly #actors: Actor[] = [];
   readonly #lags = new Map<Actor, number>();
+  readonly #openSpans = new Map<symbol, string>();
   readonly #failures: unknown[] = [];
   readonly #originMs: number;
   readonly #history: HistoryCheck;
@@ -126,7 +127,22 @@ class ProgramRun implements Stage {
       const left = { sessions: sessions - sessionsBefore, held, waiting };
       return left.sessions + held + waiting === 0 ? undefined : `all clients are closed: ${JSON.stringify(left)}`;
     });
+    await this.#until('every span ends once', async () =>
+      this.#openSpans.size === 0 ? undefined : `these are open: ${[...this.#openSpans.values()].join(', ')}`,
+    );
     await this.#history.check();
+  }
+
+  #tracer(): ConnectOptions['tracer'] {
+    const startSpan = (name: string) => {
+      const id = Symbol();
+      this.#openSpans.set(id, name);
+      const end = (): void => {
+        if (!this.#openSpans.delete(id)) this.fail(new Violation('every span ends once', `${name} has ended twice`));
+      };
+      return { setAttribute() {}, setStatus() {}, end };
+    };
+    return { startSpan, startActiveSpan: (name, _options, run) => run(startSpan(name)) };
   }
 
   /** Compares the held locks with the cluster, once everything that programs have just sent has taken effect. */
@@ -157,6 +173,7 @@ class ProgramRun implements Stage {
     const { cluster, internet, hostOf } = this.#opened;
     const client = await cluster.connect({
       ...options,
+      tracer: this.#actors.length % 2 === 1 ? this.#tracer() : undefined,
       onListenerError: (error) => this.fail(error),
       onReleaseError: (error) => {
         if (error instanceof LockdError && error.code === 'LOCKD_CLOSED') this.witness.abandoned(actor);

@@ -3,7 +3,7 @@ import { offAbort, onAbort } from '../../errors/abort-relay.ts';
 import { settledAs } from '../../errors/deferred.ts';
 import { invalid, showCallers } from '../../errors/errors.ts';
 import { warnOfListenerError, warnOfLoss } from '../../errors/warnings.ts';
-import { canonicalName, DEFAULT_SESSION_TTL_MS, type Duration, LIMITS, shortened } from '../../protocol/index.ts';
+import { canonicalName, DEFAULT_SESSION_TTL_MS, LIMITS, shortened } from '../../protocol/index.ts';
 import { realClock } from '../../time/clock.ts';
 import { realRandom } from '../../time/random.ts';
 import { Acquiring } from '../acquiring.ts';
@@ -12,9 +12,10 @@ import { HoldingContext } from '../holding.ts';
 import { type EmbedHooks, LockClient } from '../lock-client.ts';
 import { Names } from '../names.ts';
 import { checkDuration, checkMetadata, checkName, checkSignal } from '../options/checks.ts';
-import type { ConnectOptions } from '../options/connect-options.ts';
+import type { ConnectOptions, DurationSetting } from '../options/connect-options.ts';
 import { checkOptions } from '../options/known-options.ts';
 import { OUTER_CALL, type OuterCall } from '../options/option-names.ts';
+import { checkTracer, type Tracer } from '../options/tracer.ts';
 import { Schedules } from '../schedule/schedules.ts';
 import { Shutdown } from '../shutdown.ts';
 import { ownIdentity } from './identity.ts';
@@ -63,8 +64,6 @@ export async function connect(given?: TargetOptions | string | readonly string[]
   const outer = Reflect.get(options, OUTER_CALL) as (OuterCall & { readonly hooks?: EmbedHooks }) | undefined;
   checkOptions('connect', options, options.strict === true, outer);
   const { clusterId, transport, credentials, ...endpoints } = targetOf(options);
-  const bound = (value: Duration | undefined, what: string, fallbackMs: number): number =>
-    value === undefined ? fallbackMs : checkDuration(value, what, 1);
   const { onDisconnect } = options;
   const clientName: unknown = options.clientName ?? 'lockd-client-js/0.8.0';
   if (onDisconnect !== undefined && onDisconnect !== 'keep' && onDisconnect !== 'release')
@@ -72,8 +71,9 @@ export async function connect(given?: TargetOptions | string | readonly string[]
   const releasesOnDisconnect = onDisconnect === 'release';
   const metadata = options.metadata === undefined ? undefined : checkMetadata(options.metadata);
   const holding = new HoldingContext(options.trackHolding !== false);
-  const deadlockAfterMs =
-    options.deadlockAfter === undefined ? 3000 : checkDuration(options.deadlockAfter, '`deadlockAfter`', 0);
+  const deadlockAfterMs = settingMs(options.deadlockAfter, '`deadlockAfter`', 0) ?? 3000;
+  const tracer = checkTracer(options.tracer);
+  const connectTimeoutMs = settingMs(options.connectTimeout, '`connectTimeout`', 1);
   // Check the signal before creating `ClientCore`. In a browser its constructor registers a page listener, which would
   // leak if this check threw later.
   const signal = checkSignal(options.signal);
@@ -85,10 +85,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       isStrict: options.strict === true,
       isOnRealTime: options.clock === undefined,
       prefix: checkPrefix(options.prefix),
-      ttlMs:
-        options.sessionTtl === undefined
-          ? DEFAULT_SESSION_TTL_MS
-          : checkDuration(options.sessionTtl, '`sessionTtl`', LIMITS.minTtlMs, LIMITS.maxTtlMs),
+      ttlMs: settingMs(options.sessionTtl, '`sessionTtl`', LIMITS.minTtlMs, LIMITS.maxTtlMs) ?? DEFAULT_SESSION_TTL_MS,
       openOptions:
         releasesOnDisconnect || metadata !== undefined
           ? {
@@ -105,10 +102,10 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       // A custom `clock` indicates a simulation, which must not depend on the real host name or process ID.
       identity: options.identity === false || options.clock !== undefined ? undefined : ownIdentity(),
       life: outer?.hooks?.life,
-      connectTimeoutMs: bound(options.connectTimeout, '`connectTimeout`', 10_000),
-      hasDefaultConnectTimeout: options.connectTimeout === undefined,
-      requestTimeoutMs: bound(options.requestTimeout, '`requestTimeout`', 10_000),
-      releaseTimeoutMs: bound(options.releaseTimeout, '`releaseTimeout`', 5000),
+      connectTimeoutMs: connectTimeoutMs ?? 10_000,
+      hasDefaultConnectTimeout: connectTimeoutMs === undefined,
+      requestTimeoutMs: settingMs(options.requestTimeout, '`requestTimeout`', 1) ?? 10_000,
+      releaseTimeoutMs: settingMs(options.releaseTimeout, '`releaseTimeout`', 1) ?? 5000,
       maxPending: options.maxPending ?? 100_000,
       onReleaseError: options.onReleaseError ?? ((error): void => warnOfLoss(error, core.timers.warningClock)),
       onListenerError: asLastResort(options.onListenerError ?? warnOfListenerError),
@@ -119,7 +116,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       transport,
       keepContext: holding.keepContext,
     },
-    { holding, deadlockAfterMs, awaitsRelease: options.awaitRelease !== false, embed: outer?.hooks },
+    { holding, tracer, deadlockAfterMs, awaitsRelease: options.awaitRelease !== false, embed: outer?.hooks },
   );
   if (options.background === true) {
     holding.outsideOf(() => core.connectInBackground());
@@ -143,9 +140,15 @@ export async function connect(given?: TargetOptions | string | readonly string[]
 function createClient(
   options: CoreOptions,
   coreParts: CoreParts,
-  api: { holding: HoldingContext; deadlockAfterMs: number; awaitsRelease: boolean; embed: EmbedHooks | undefined },
+  api: {
+    holding: HoldingContext;
+    tracer: Tracer | undefined;
+    deadlockAfterMs: number;
+    awaitsRelease: boolean;
+    embed: EmbedHooks | undefined;
+  },
 ): { core: ClientCore; client: LockClient } {
-  const { holding } = api;
+  const { holding, tracer } = api;
   const core: ClientCore = new ClientCore(options, coreParts, {
     onProgress: () => shutdown.check(),
     onSignalRead: (hold) => sections.jobs.use(hold),
@@ -158,11 +161,25 @@ function createClient(
   });
   const sections = new CriticalSections(holding, core, api.awaitsRelease, () => shutdown.check());
   const shutdown: Shutdown = new Shutdown(core, sections);
-  const base = { core, names: new Names(core.prefix), holding, sections, shutdown };
+  const base = { core, names: new Names(core.prefix), holding, sections, shutdown, tracer };
   const parts = { ...base, acquiring: new Acquiring(base, api.deadlockAfterMs) };
   const schedules = new Schedules({ ...parts, inspect: (name, bounds) => client.inspect(name, bounds) });
   const client: LockClient = new LockClient(parts, schedules, api.embed);
   return { core, client };
+}
+
+/** Returns undefined if the option is not set, or comes from an empty environment variable. */
+function settingMs(
+  value: DurationSetting | undefined,
+  what: string,
+  minMs: number,
+  maxMs?: number,
+): number | undefined {
+  if (value === undefined || value === '') return undefined;
+  // The CLI reads such a text as seconds, and the SDK reads a number as milliseconds.
+  if (typeof value === 'string' && /^\d{1,15}$/.test(value))
+    throw invalid(`${what} is the string "${value}", which needs a unit: write ${value}s or ${value}ms`);
+  return checkDuration(value, what, minMs, maxMs);
 }
 
 function isList(given: unknown): given is readonly string[] {

@@ -87,3 +87,14 @@ export function checkMetadata(given: Readonly<Record<string, string>>): Readonly
     throw invalid(`metadata can have at most ${LIMITS.maxMetadataLength} characters in total, not ${length}`);
   return metadata;
 }
+
+/** Returns the function and the options of a call that takes them in either order. Throws LOCKD_INVALID. */
+export function functionAndOptions<Body, Options>(
+  usage: string,
+  first: Body | Options | undefined,
+  second: Body | Options | undefined,
+): readonly [body: Body, options: Options | undefined] {
+  const [body, options] = typeof first === 'function' ? [first, second] : [second, first];
+  if (typeof body !== 'function') throw invalid(`${usage} needs a function to run`);
+  return [body as Body, options as Options | undefined];
+}

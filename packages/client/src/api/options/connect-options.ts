@@ -3,6 +3,13 @@ import type { TlsOptions } from '../../connection/websocket-transport.ts';
 import type { Duration } from '../../protocol/index.ts';
 import type { Clock } from '../../time/clock.ts';
 import type { Random } from '../../time/random.ts';
+import type { Tracer } from './tracer.ts';
+
+/**
+ * A duration that may come from an environment variable, and is checked when the client is created. A string needs a
+ * unit. An empty one selects the default.
+ */
+export type DurationSetting = Duration | (string & {});
 
 /** Options of `connect`. */
 export interface ConnectOptions {
@@ -66,7 +73,7 @@ export interface ConnectOptions {
    *
    * @defaultValue `'15s'`
    */
-  readonly sessionTtl?: Duration | undefined;
+  readonly sessionTtl?: DurationSetting | undefined;
   /**
    * The auth token, if the cluster requires one.
    *
@@ -108,7 +115,7 @@ export interface ConnectOptions {
    *
    * @defaultValue `'10s'`
    */
-  readonly connectTimeout?: Duration | undefined;
+  readonly connectTimeout?: DurationSetting | undefined;
   /**
    * Resolves immediately and connects in the background, so that the application can start while the cluster is down.
    * Until the client is connected, each call waits for the connection, up to the call's own timeout. The client never
@@ -130,14 +137,14 @@ export interface ConnectOptions {
    *
    * @defaultValue `'10s'`
    */
-  readonly requestTimeout?: Duration | undefined;
+  readonly requestTimeout?: DurationSetting | undefined;
   /**
    * How long `close` and the end of an `await using` block wait for releases to be acknowledged. A timeout is reported
    * to `onReleaseError`.
    *
    * @defaultValue `'5s'`
    */
-  readonly releaseTimeout?: Duration | undefined;
+  readonly releaseTimeout?: DurationSetting | undefined;
   /**
    * Whether `withLock`, `withAll` and `withPermit` wait until their release is acknowledged. If false, they settle as
    * soon as your callback does, which saves waiting for one Raft commit. Later calls of this client still observe the
@@ -155,7 +162,7 @@ export interface ConnectOptions {
    *
    * @defaultValue `'3s'`
    */
-  readonly deadlockAfter?: Duration | undefined;
+  readonly deadlockAfter?: DurationSetting | undefined;
   /**
    * Maximum number of acquires queued for sending. Further ones reject with LOCKD_OVERLOADED. The same limit applies
    * separately to pending reads, keyed acquires, Redis commands, and operations before the first connection.
@@ -198,6 +205,14 @@ export interface ConnectOptions {
    * @defaultValue false
    */
   readonly strict?: boolean | undefined;
+  /**
+   * An OpenTelemetry tracer, such as `trace.getTracer('lockd')`. Each run of a schedule then starts a trace with the
+   * span `lockd run NAME`, and each wait for a lock or a permit adds the span `lockd wait` to the caller's trace. The
+   * spans contain lock names, but no error messages.
+   *
+   * @defaultValue no spans
+   */
+  readonly tracer?: Tracer | undefined;
   /**
    * The name of this client in the server logs.
    *

@@ -80,6 +80,7 @@ const CONNECT: Kinds<ConnectOptions> = {
   prefix: 'any',
   onReleaseError: 'any',
   onListenerError: 'any',
+  tracer: 'any',
   clientName: 'any',
   clock: 'any',
   random: 'any',

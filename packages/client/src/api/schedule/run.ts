@@ -8,6 +8,7 @@ import type { ClientParts } from '../acquiring.ts';
 import { HeldLock } from '../held-lock.ts';
 import type { CallOptions } from '../options/call-options.ts';
 import type { ScheduleSettings } from '../options/schedule-options.ts';
+import { withRunSpan } from '../spans.ts';
 import { startWork } from '../unawaited-work.ts';
 
 /** The parts of the client that `schedule` uses. */
@@ -38,7 +39,12 @@ interface Run {
 }
 
 /** Resolves when the function has settled, or is abandoned `releaseTimeout` after its `maxHold`. Never rejects. */
-export async function runFunction(schedule: Schedule, lock: HeldLock, run: Run): Promise<RunResult> {
+export function runFunction(schedule: Schedule, lock: HeldLock, run: Run): Promise<RunResult> {
+  const call = (): Promise<RunResult> => callFunction(schedule, lock, run);
+  return schedule.tracer === undefined ? call() : withRunSpan(schedule.tracer, schedule.name, call);
+}
+
+async function callFunction(schedule: Schedule, lock: HeldLock, run: Run): Promise<RunResult> {
   const { core, sections, shutdown, name, body, maxHoldMs } = schedule;
   const { timers } = core;
   const hold = HeldLock.holdOf(lock);

@@ -133,7 +133,7 @@ export class InPod {
  * invalid value, which `connect` rejects.
  */
 export function noteSessionTtl(dataDir: string, given: unknown): void {
-  const ttlMs = durationMs(given ?? DEFAULT_SESSION_TTL_MS);
+  const ttlMs = durationMs(given === undefined || given === '' ? DEFAULT_SESSION_TTL_MS : given);
   if (ttlMs === undefined || ttlMs < LIMITS.minTtlMs || ttlMs > LIMITS.maxTtlMs) return;
   try {
     recordSessionTtl(dataDir, ttlMs);

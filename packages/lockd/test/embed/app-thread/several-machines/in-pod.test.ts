@@ -108,6 +108,9 @@ test('the default session TTL is recorded, an invalid one is not, and a failed w
   expect(largestSessionTtlMs(dataDir)).toBeUndefined();
   noteSessionTtl(dataDir, undefined);
   expect(largestSessionTtlMs(dataDir)).toBe(DEFAULT_SESSION_TTL_MS);
+  const other = temporaryDirectory();
+  noteSessionTtl(other, '');
+  expect(largestSessionTtlMs(other)).toBe(DEFAULT_SESSION_TTL_MS);
   expect(() => noteSessionTtl(join(dataDir, 'missing'), '5s')).toThrow('cannot write');
 });
 
