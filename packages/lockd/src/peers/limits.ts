@@ -32,6 +32,8 @@ export const PEER_LIMITS = {
    */
   warnAfterMs: 5000,
   warnEveryMs: 60_000,
+  /** After a goodbye, an unreachable peer is logged only as info for this long, as the alert LockdMemberDown waits. */
+  restartMs: 180_000,
   /**
    * A ping is sent if nothing else was sent for `pingAfterMs`. The connection is closed and dialed again if nothing
    * arrives for `silentAfterMs`.

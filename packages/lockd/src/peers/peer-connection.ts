@@ -41,6 +41,8 @@ export class PeerConnection {
   #dialled = '';
   /** Time until which failed attempts are not logged. */
   #quietUntilMs: number;
+  /** Time until which the peer is presumed to be restarting, because it has sent a goodbye. */
+  #restartsUntilMs = Number.NEGATIVE_INFINITY;
   /** Whether the current attempt is the immediate reconnect after a lost connection. If it fails, the peer is down. */
   #isTrial = false;
   #cancelTrial: (() => void) | undefined;
@@ -207,6 +209,7 @@ export class PeerConnection {
     this.#link = undefined;
     this.#missedSinceMs = this.#context.options.clock.nowMs();
     this.#quietUntilMs = this.#missedSinceMs + PEER_LIMITS.warnAfterMs;
+    this.#restartsUntilMs = this.#missedSinceMs + (link.hasReceivedGoodbye ? PEER_LIMITS.restartMs : 0);
     return true;
   }
 
@@ -263,8 +266,13 @@ export class PeerConnection {
     const { options, log } = this.#context;
     const nowMs = options.clock.nowMs();
     if (nowMs < this.#quietUntilMs) return;
+    const fields = { address: this.#dialled, reason };
+    if (nowMs < this.#restartsUntilMs && !this.dialsWrongAddress) {
+      log.logOnce(this.name, 'info', 'waiting for a peer that has stopped', fields);
+      return;
+    }
     this.#quietUntilMs = nowMs + PEER_LIMITS.warnEveryMs;
-    log.logOnce(this.name, 'warn', 'cannot reach a peer', { address: this.#dialled, reason });
+    log.logOnce(this.name, 'warn', 'cannot reach a peer', fields);
   }
 
   /**

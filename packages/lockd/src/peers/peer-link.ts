@@ -26,6 +26,8 @@ export class PeerLink {
   state: 'handshake' | 'open' | 'ended' = 'handshake';
   /** Whether the connection was closed deliberately: by this node, or by the peer with a goodbye or refusal. */
   endedOnPurpose = false;
+  /** Whether the peer has closed the connection with a goodbye, as in a graceful shutdown. */
+  hasReceivedGoodbye = false;
   /** Why the handshake never completed, for example because there was no answer or the other end is not a node. */
   failure: string | undefined;
   /** Whether "connected to a peer" was logged for this connection. Only then is its closing logged too. */
@@ -120,6 +122,7 @@ export class PeerLink {
     } else {
       this.endedOnPurpose = true;
       if (text.type === 'refused') this.#events.onRefused(this, text.code, text.reason);
+      else this.hasReceivedGoodbye = true;
       this.#socket.close();
       this.#end();
     }

@@ -385,6 +385,18 @@ describe('the log of unreachable peers', () => {
     },
   );
 
+  test('a peer that has stopped in order causes a warning only if it stays away', async () => {
+    const { a, b } = await pair();
+    await until('both ends up', () => a.isUp('b') && b.isUp('a'));
+    await b.stop();
+    await until('the goodbye', () => a.logged.includes('the link to a peer ended'));
+    stalledMs += PEER_LIMITS.warnAfterMs;
+    await until('the note', () => a.logged.includes('waiting for a peer that has stopped'));
+    expect(complaints(a)).toEqual([]);
+    stalledMs += PEER_LIMITS.restartMs;
+    await until('the warning', () => complaints(a).length > 0);
+  });
+
   test('a node that finds another service at a peer’s address logs one warning that suggests checking the peer port', async () => {
     const [own, other] = (await freePorts(2)) as [number, number];
     const forClients = new WebSocketServer({ port: other, host: '127.0.0.1' });
