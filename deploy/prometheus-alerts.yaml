@@ -1,12 +1,17 @@
 # Alert rules for Prometheus. Add this file to `rule_files`.
-# Scrape each lockd cluster as a separate job whose name starts with "lockd". On Kubernetes, prometheus-kubernetes.yaml
-# or kubernetes-pod-monitors.yaml does that.
+# Scrape each lockd cluster as a separate job. On Kubernetes, prometheus-kubernetes.yaml or kubernetes-pod-monitors.yaml
+# does that. The rules cover a job if its name starts with "lockd", or if it has had a node's metrics within a day, as
+# an application with cluster.metrics() does.
 groups:
   - name: lockd-availability
     rules:
       - alert: LockdNoLeader
         # The second term covers a cluster in which no node responds.
-        expr: sum by (job) (lockd_raft_is_leader or up{job=~"lockd.*"} * 0) == 0
+        expr: >-
+          sum by (job) (
+            lockd_raft_is_leader
+            or (up{job=~"lockd.*"} or up and on (job) count_over_time(lockd_raft_is_leader[1d])) * 0
+          ) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -39,7 +44,7 @@ groups:
           summary: "{{ $labels.instance }} is in contact with another cluster"
           description: There is a risk of a split brain. Run lockd status, and follow its warning.
       - alert: LockdMemberDown
-        expr: up{job=~"lockd.*"} == 0
+        expr: (up{job=~"lockd.*"} or up and on (job) count_over_time(lockd_raft_is_leader[1d])) == 0
         for: 3m
         labels: { severity: warning }
         annotations:
@@ -73,7 +78,7 @@ groups:
         expr: >-
           sum by (job) (
             max by (job) (increase(lockd_leader_changes_total[15m]))
-            or -group by (job, instance) (count_over_time(up{job=~"lockd.*"}[15m]) unless up)
+            or -group by (job, instance) (count_over_time(up[15m]) unless up)
           ) > 6
         for: 5m
         labels: { severity: warning }

@@ -60,9 +60,11 @@ export function asLockd(source) {
 
 const nameOf = (path) => (path === '.' ? 'index' : path.slice(2));
 
-/** The entries of a package's `exports`, without `./simulator`, which only this repository's tests import. */
+/** Only this repository imports these entry points. */
+const UNPUBLISHED = ['./internal', './simulator'];
+
 const publishedExports = (sources) =>
-  Object.entries(readJson(sources, 'package.json').exports).filter(([path]) => path !== './simulator');
+  Object.entries(readJson(sources, 'package.json').exports).filter(([path]) => !UNPUBLISHED.includes(path));
 
 /** The source files of the entry points, by name. `index` is the package itself. */
 export function entriesOf({ sources }) {

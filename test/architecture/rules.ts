@@ -91,6 +91,7 @@ const areas: readonly Area[] = [
       '@lockd/client',
       '@lockd/client/protocol',
       '@lockd/client/node',
+      '@lockd/client/internal',
     ],
     external: 'any',
   },

@@ -135,6 +135,7 @@ export class Application {
       sockets: simulatedTransport(internet, party, ['lockd.v1.msgpack']),
       pod: inPod?.(this.process),
       election: (start) => this.#election(start),
+      scrape: () => Promise.reject(new Error('the simulated network has no HTTP')),
       keptAlive: (work) => work,
       warnAtExit: () => () => {},
       warn: (code, message) => {

@@ -49,6 +49,22 @@ type Cause = WarningCode | { readonly code: ErrorCode };
 /** By clock, code and subject. */
 const rateLimits = new WeakMap<WarningClock, Map<string, Map<string, RateLimit>>>();
 
+type WarningListener = (code: string, text: string) => void;
+
+/** One set for the process, because many warnings belong to no client. */
+const listeners = new Set<WarningListener>();
+
+/** Also passes each warning to `listener`, which must not throw, until the returned function is called. */
+export function onWarning(listener: WarningListener): () => void {
+  listeners.add(listener);
+  return () => void listeners.delete(listener);
+}
+
+/** Calls the listeners of `onWarning`, without a process warning. */
+export function notifyOfWarning(code: string, text: string): void {
+  for (const listener of listeners) listener(code, text);
+}
+
 /** Warns once for each code and `kind` of mistake. A message that names a lock needs a `kind` that does not. */
 export function warnOnce(code: WarningCode, message: string, kind: string | symbol = message, stack?: string): void {
   const runtime = globalThis as Runtime;
@@ -160,6 +176,7 @@ function emit(code: string, message: string, stack: string | undefined): void {
   const { process, console } = globalThis as Runtime;
   if (process?.emitWarning === undefined) console?.warn(`[${code}] LockdWarning: ${text}`);
   else process.emitWarning(text, { type: 'LockdWarning', code });
+  notifyOfWarning(code, text);
 }
 
 function entryOf<Key, Value>(

@@ -94,7 +94,7 @@ test('the documented OpenTelemetry example records waits, holds and losses', asy
   runInNewContext(example.replace(/^import .*$/gm, ''), { subscribe: subscribing, metrics: { getMeter: () => meter } });
   await work(await connected());
   for (const [name, each] of listeners) unsubscribe(name, each);
-  expect(measured).toContainEqual(['lockd.wait', 0.2, { name: 'a', outcome: 'granted' }]);
-  expect(measured).toContainEqual(['lockd.hold', 0.3, { name: 'a' }]);
-  expect(measured).toContainEqual(['lockd.lost', 1, { name: 'b', reason: 'stolen' }]);
+  expect(measured).toContainEqual(['lockd.client.wait', 0.2, { name: 'a', outcome: 'granted' }]);
+  expect(measured).toContainEqual(['lockd.client.hold', 0.3, { name: 'a' }]);
+  expect(measured).toContainEqual(['lockd.client.lost', 1, { name: 'b', reason: 'stolen' }]);
 });

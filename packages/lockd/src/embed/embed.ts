@@ -1,6 +1,6 @@
 import { mkdir, mkdtemp, realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type CloseOptions, type ConnectOptions, connect, type Duration, type LockClient } from '@lockd/client';
+import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import { type EmbedHooks, keptContext, MAY_MOVE, OUTER_CALL } from '@lockd/client/node';
 import { warnOnce } from '@lockd/client/protocol';
 import { ConfigurationError } from '../config/config.ts';
@@ -8,9 +8,10 @@ import { type Life, openLife } from '../storage/life.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
 import { type Logger } from '../support/log.ts';
-import { clusterOf, type EmbeddedCluster, HANDOVER_MS, parseDuration } from './app-thread/cluster-api.ts';
+import { clusterOf, type EmbeddedClient, splitCloseOptions } from './app-thread/cluster-api.ts';
 import { unwritableRemedy } from './app-thread/directory.ts';
 import { warnOfDuplicateSchedule } from './app-thread/duplicate-schedules.ts';
+import { logWarnings } from './app-thread/logged-warnings.ts';
 import { refuseOrchestrator } from './app-thread/one-machine/local-checks.ts';
 import { directoryOfPort } from './app-thread/one-machine/port-record.ts';
 import { ThisMachine } from './app-thread/one-machine/this-machine.ts';
@@ -19,26 +20,6 @@ import { EMBED_CALL, type EmbedOptions, type InstanceSettings, parseOptions } fr
 import { type Instance, type InstanceReference, referenceInstance } from './app-thread/shared-instance.ts';
 import { checkTestEnvironment, clientClock, diagnosingFakeTimers } from './app-thread/test-runners.ts';
 import { isDeniedByPermissionModel, permissionModelError } from './thread-bridge/permission-model.ts';
-
-export interface EmbeddedCloseOptions extends CloseOptions {
-  /**
-   * How long to wait until other instances of the application have taken over this instance's role as a cluster
-   * member. This wait runs at the same time as `drain`, or after it with `onDisconnect: 'release'`. If
-   * `cluster.leave()` has started the handover, the time counts from there.
-   *
-   * @default '10s'
-   */
-  readonly handover?: Duration | undefined;
-}
-
-/**
- * The client that `embed` returns. Its `close()` also stops this process's node, unless another client still uses the
- * node.
- */
-export type EmbeddedClient = LockClient & {
-  readonly cluster: EmbeddedCluster;
-  close(options: EmbeddedCloseOptions | undefined): Promise<void>;
-};
 
 /**
  * Returns a lock client whose cluster runs inside the application's own processes. Installs no signal handlers: call
@@ -57,6 +38,8 @@ export type EmbeddedClient = LockClient & {
 export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
   let reference: InstanceReference | undefined;
   let life: Life | undefined;
+  // This comes first, because checking the options causes warnings too.
+  const stopLogging = logWarnings(options?.log);
   try {
     const { settings: given, session, releasesOnCrash } = parseOptions(options);
     if (given.peers.type === 'this-machine') refuseOrchestrator(given);
@@ -66,10 +49,11 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
       (await import('./app-thread/several-machines/in-pod.ts')).noteSessionTtl(settings.dataDir, session.sessionTtl);
     reference = await referenceInstance(settings, () => startInstance(settings, session.prefix));
     life = releasesOnCrash ? await lifeFor(settings) : undefined;
-    return await connectTo(reference, session, settings.log, life);
+    return await connectTo(reference, session, { log: settings.log, life, onClosed: stopLogging });
   } catch (error) {
     life?.close();
     await reference?.release();
+    stopLogging();
     if (isDeniedByPermissionModel(error)) throw permissionModelError(error);
     throw error instanceof ConfigurationError ? new NodeStartError('configuration', error.message, error) : error;
   }
@@ -153,9 +137,9 @@ async function makeDirectory(dataDir: string, given: InstanceSettings): Promise<
 async function connectTo(
   reference: InstanceReference,
   session: ConnectOptions,
-  log: Logger | undefined,
-  life: Life | undefined,
+  parts: { readonly log: Logger | undefined; readonly life: Life | undefined; readonly onClosed: () => void },
 ): Promise<EmbeddedClient> {
+  const { log, life, onClosed } = parts;
   const { instance } = reference;
   const bound = session.onDisconnect === 'release' ? new OpenConnections(instance.target.transport) : undefined;
   // If `close` is called inside a `withLock` callback, it resolves before that callback ends. Outside the callback's
@@ -178,7 +162,8 @@ async function connectTo(
       }
       isClosed = true;
       life?.close();
-      return reference.release();
+      await reference.release();
+      onClosed();
     });
     await endOfTurn();
     if (isClosed) await released;
@@ -203,13 +188,4 @@ async function connectTo(
 
 function endOfTurn(): Promise<void> {
   return new Promise((resolve) => realClock.endOfTurn(resolve));
-}
-
-/**
- * Separates `handover` from the client's own options. Accepts any argument, because `close` may be an event listener.
- */
-function splitCloseOptions(given: EmbeddedCloseOptions | undefined): [CloseOptions | undefined, handoverMs: number] {
-  if (typeof given !== 'object' || given === null || !('handover' in given)) return [given, HANDOVER_MS];
-  const { handover, ...options } = given;
-  return [options, parseDuration(handover, '`handover`') ?? HANDOVER_MS];
 }

@@ -123,15 +123,21 @@ export function directoryAgent(dataDir: string): Agent | undefined {
   if (process.platform !== 'linux') return undefined;
   return Object.assign(new Agent(), {
     createConnection({ host, port }: TcpNetConnectOpts, done: (error: Error | null, stream?: Socket) => void): void {
-      dial(dataDir)
-        .catch(({ code }: NodeJS.ErrnoException) => {
-          // From another container, the port would refuse the connection and hide this cause.
-          if (code === 'EAGAIN') throw new Error('its accept queue is full (EAGAIN), so it is frozen or overloaded');
-          return directSocket(() => connect({ host, port }));
-        })
-        .then((stream) => done(null, stream), done);
+      dialDirectoryOrPort(dataDir, { host, port }).then((stream) => done(null, stream), done);
     },
   });
+}
+
+/** Tries the directory's socket, and then the port. A connection to the port may still fail. */
+export async function dialDirectoryOrPort(dataDir: string, address: TcpNetConnectOpts): Promise<Socket> {
+  try {
+    if (process.platform === 'linux') return await dial(dataDir);
+  } catch (error) {
+    // From another container, the port would refuse the connection and hide this cause.
+    if ((error as NodeJS.ErrnoException).code === 'EAGAIN')
+      throw new Error('its accept queue is full (EAGAIN), so it is frozen or overloaded', { cause: error });
+  }
+  return directSocket(() => connect(address));
 }
 
 /** Needs no timeout, because Linux accepts or refuses such a connection at once. */

@@ -9,10 +9,13 @@ import {
 } from '@lockd/client/protocol';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
 import type { HistoryQuery } from '../diagnostics/history-lines.ts';
+import type { EmbeddedClient } from '../embed/app-thread/cluster-api.ts';
+import type { EmbedOptions } from '../embed/app-thread/options.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { realClock } from '../support/clock.ts';
 import { afterStandstill, dateOf } from './clock.ts';
 import { ClusterNode } from './cluster-node.ts';
+import { embedInTest } from './embedded-client.ts';
 import { Internet, type Party } from './internet.ts';
 import { ClientClock, clientRandom, simulatedTransport } from './sdk-parts.ts';
 import { clientUrlOf } from './simulated-node.ts';
@@ -169,7 +172,14 @@ export class TestCluster {
   }
 
   /** Connects an SDK client that uses the virtual clock. */
-  async connect({ clockOffset = 0, ...options }: TestConnectOptions = {}): Promise<LockClient> {
+  connect(options: TestConnectOptions = {}): Promise<LockClient> {
+    return this.#connect(options, ENDPOINTS);
+  }
+
+  async #connect(
+    { clockOffset = 0, ...options }: TestConnectOptions,
+    endpoints: readonly string[],
+  ): Promise<LockClient> {
     if (this.#closing !== undefined) throw new Error('the test cluster is closed');
     const offset = { ms: offsetOf(clockOffset) };
     this.#connects += 1;
@@ -178,7 +188,7 @@ export class TestCluster {
       // Time does not pass by itself, so report deadlocks at once.
       deadlockAfter: 0,
       ...options,
-      endpoints: ENDPOINTS,
+      endpoints,
       transport: simulatedTransport(this.#internet, party, [SUBPROTOCOL_MSGPACK]),
       clock: Object.assign(new ClientClock(this.#time, this.#application), {
         now: () => {
@@ -194,6 +204,28 @@ export class TestCluster {
     // other clients.
     await this.#time.settle();
     return client;
+  }
+
+  /**
+   * Stands in for lockd's `embed`, and may be passed on without its object. It is like `connect`, but ignores the
+   * options that only `embed` has, including `log`. The client has `cluster`, and its `close()` accepts `handover`.
+   *
+   * No method of `cluster` needs the clock to advance: `status()` and `settled()` report `'ready'` or `'no-quorum'`,
+   * `leave()` resolves, `init()` rejects as `initialized`, and `metrics()` returns the leader's, or else a running
+   * node's. Only a `close()` without a quorum advances the clock, because it ends with a timeout.
+   */
+  readonly embed: (options?: Partial<EmbedOptions> & TestConnectOptions) => Promise<EmbeddedClient> = (options = {}) =>
+    embedInTest(options, {
+      clock: { after: (ms, callback) => this.#clock.after(ms, callback), wallMs: () => this.#clock.now().wallMs },
+      connect: (own) => this.#connect(own, this.#runningEndpoints),
+      advanceUntil: (promise) => this.advanceUntil(promise),
+      node: () => (this.#nodes.find((node) => node.isServing) ?? this.#nodes.find((node) => node.isAlive))?.service,
+    });
+
+  /** A client that dials a killed node needs time to try the next one. Without a leader, it has to wait anyway. */
+  get #runningEndpoints(): readonly string[] {
+    const hasLeader = this.#nodes.some((node) => node.isServing);
+    return ENDPOINTS.filter((_, index) => !hasLeader || this.#nodes[index]?.isAlive === true);
   }
 
   /** The present date of the cluster. A client's wall clock shows it, plus that client's `clockOffset`. */

@@ -1,5 +1,6 @@
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { warnOnce } from '@lockd/client/protocol';
 import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { EmbedOptions } from '../../src/embed/app-thread/options.ts';
@@ -8,6 +9,7 @@ import type { Instance } from '../../src/embed/app-thread/shared-instance.ts';
 import { createNode } from '../../src/embed/create-node.ts';
 import { embed } from '../../src/embed/embed.ts';
 import type { EmbeddedNode } from '../../src/embed/thread-bridge/embedded-node.ts';
+import { type Logger, silentLogger } from '../../src/support/log.ts';
 import { configurations } from '../support/embedded.ts';
 import { hasEnded, including, processWarnings, temporaryDirectory } from './helpers.ts';
 
@@ -175,4 +177,47 @@ test('the error for an unknown option names embed, and lists the options of embe
   await expect(opening).rejects.toThrow(
     /^`embed` has no option `zebra`: the options are peers, (?!.*endpoints).*sessionTtl/,
   );
+});
+
+const recordingLogger = () => ({ ...silentLogger, info: vi.fn<Logger['info']>(), warn: vi.fn<Logger['warn']>() });
+
+test('a logger gets each warning once, with only its code, until its last client has closed', async () => {
+  const warnings = processWarnings();
+  const log = recordingLogger();
+  instance.stop = async () => warnOnce('LOCKD_HANDOVER_FAILED', 'while closing');
+  const [first, second] = [await open({ log, ...{ zone: 'a' } }), await open({ log })];
+  warnOnce('LOCKD_INVALID', 'with two clients');
+  await first.close();
+  await first.close();
+  await second.close();
+  warnOnce('LOCKD_INVALID', 'afterwards');
+  expect(log.warn.mock.calls).toEqual([
+    [warnings[0], { code: 'LOCKD_IGNORED_OPTION' }],
+    ['with two clients', { code: 'LOCKD_INVALID' }],
+    ['while closing', { code: 'LOCKD_HANDOVER_FAILED' }],
+  ]);
+  expect(warnings).toHaveLength(4);
+});
+
+test('a warning skips the console and the logger of a failed call, and survives loggers that fail', async () => {
+  processWarnings();
+  const onConsole = vi.spyOn(console, 'warn').mockImplementation(() => {});
+  const [ofFailedCall, working] = [recordingLogger(), recordingLogger()];
+  await expect(open({ log: ofFailedCall, sessionTtl: 'soon' })).rejects.toThrow('sessionTtl');
+  const failures: (() => unknown)[] = [() => expect.unreachable(), () => Promise.reject(new Error('full'))];
+  for (const log of [console, ...failures.map((warn) => ({ ...silentLogger, warn })), working]) await open({ log });
+  warnOnce('LOCKD_INVALID', 'text');
+  expect([onConsole, ofFailedCall.warn, working.warn].map(({ mock }) => mock.calls.length)).toEqual([0, 0, 1]);
+});
+
+test('concurrent calls of metrics() share a read, a failure gives one series, and a closed client none', async () => {
+  const log = recordingLogger();
+  instance.metrics = vi.fn<() => Promise<string>>().mockResolvedValueOnce('text').mockRejectedValue(new Error('why'));
+  const client = await open({ log });
+  const { cluster } = client;
+  expect(await Promise.all([cluster.metrics(), cluster.metrics()])).toEqual(['text', 'text']);
+  expect(await cluster.metrics()).toBe('lockd_instance_state{state="ready"} 0\n');
+  expect(log.info.mock.calls).toEqual([['cannot read the metrics', { reason: including('why') }]]);
+  await client.close();
+  expect(await cluster.metrics()).toBe('');
 });

@@ -37,6 +37,7 @@ async function checkTakeover() {
     const locks = await embed({ ...options, port: process.platform === 'linux' ? port + 10 : port });
     const held = await locks.acquire('held');
     assert.equal((await locks.cluster.status()).isHost, false);
+    assert.match(await locks.cluster.metrics(), /^lockd_raft_is_leader 1$/m);
     host.kill('SIGKILL');
     await once(host, 'exit');
     assert.ok((await locks.withLock('other', (lock) => lock.token)) > held.token);
@@ -92,6 +93,7 @@ async function checkCluster() {
   await founder.cluster.init();
   const others = await Promise.all([start(1), start(2), start(3, { peers: async () => peers })]);
   for (const each of others) assert.equal(await each.cluster.settled(), 'ready');
+  assert.match(await others[0].cluster.metrics(), /^lockd_instance_has_leader /m);
   const held = await others[0].acquire('held');
   await founder.close();
   assert.ok((await others[1].withLock('other', (lock) => lock.token)) > held.token);

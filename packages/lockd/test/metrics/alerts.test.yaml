@@ -52,6 +52,30 @@ tests:
           - { labels: '{alertname="LockdMemberLagging", job="lockd"}', value: 1 }
           - { labels: '{alertname="LockdFrequentLeaderChanges", job="lockd"}', value: 1 }
 
+  - name: the alerts fire under an application's job name, but not for its deploy or for a job without lockd
+    interval: 1m
+    input_series:
+      - { series: 'up{job="shop", instance="a"}', values: 1x4 0x15 }
+      - { series: 'lockd_raft_is_leader{job="shop", instance="a"}', values: 1x4 stale }
+      - { series: 'up{job="other", instance="a"}', values: 1x4 0x15 }
+      # cluster.metrics() returns only the last of these series if the instance does not respond.
+      - { series: 'up{job="frozen", instance="a"}', values: 1x20 }
+      - { series: 'lockd_raft_is_leader{job="frozen", instance="a"}', values: 1x4 stale }
+      - { series: 'lockd_instance_state{job="frozen", instance="a", state="ready"}', values: _x5 0x15 }
+      - { series: 'up{job="deploy", instance="old-1"}', values: 1x4 stale }
+      - { series: 'up{job="deploy", instance="old-2"}', values: 1x4 stale }
+      - { series: 'up{job="deploy", instance="new"}', values: 1x20 }
+      - { series: 'lockd_raft_is_leader{job="deploy", instance="new"}', values: 1x20 }
+      - { series: 'lockd_leader_changes_total{job="deploy", instance="new"}', values: 0x4 7x15 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 14m
+        exp_samples:
+          - { labels: '{alertname="LockdNoLeader", job="shop"}', value: 1 }
+          - { labels: '{alertname="LockdMemberDown", job="shop"}', value: 1 }
+          - { labels: '{alertname="LockdNoLeader", job="frozen"}', value: 1 }
+          - { labels: '{alertname="LockdInstanceGetsNoLocks", job="frozen"}', value: 1 }
+
   - name: a cluster without targets is reported for a day
     interval: 1m
     input_series:

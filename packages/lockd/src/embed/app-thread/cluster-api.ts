@@ -1,9 +1,10 @@
-import { type Duration, type LockClient, LockdError } from '@lockd/client';
-import { DURATION_UNITS, durationMs, LIMITS, warn } from '@lockd/client/protocol';
+import { type CloseOptions, type Duration, type LockClient, LockdError } from '@lockd/client';
+import { DURATION_UNITS, durationMs, LIMITS, thrownText, warn } from '@lockd/client/protocol';
 import { type Clock, pause } from '../../support/clock.ts';
 import { type Logger } from '../../support/log.ts';
 import type { InitRequest, InitResult } from '../discovery/init.ts';
-import type { InstanceReference, InstanceStatus, SettledState } from './shared-instance.ts';
+import { ignoreFailure } from './logged-warnings.ts';
+import type { Instance, InstanceReference, InstanceStatus, SettledState } from './shared-instance.ts';
 import { NO_SESSION } from './shared-instance.ts';
 
 const POLL_MS = 50;
@@ -11,7 +12,30 @@ const POLL_MS = 50;
 const WARN_AFTER_MS = 10_000;
 
 /** The default of the option `handover`. */
-export const HANDOVER_MS = 10_000;
+const HANDOVER_MS = 10_000;
+
+/** Stands in for metrics that cannot be read. It fires the alert LockdInstanceGetsNoLocks. */
+const NOT_READY_METRIC = 'lockd_instance_state{state="ready"} 0\n';
+
+export interface EmbeddedCloseOptions extends CloseOptions {
+  /**
+   * How long to wait until other instances of the application have taken over this instance's role as a cluster
+   * member. This wait runs at the same time as `drain`, or after it with `onDisconnect: 'release'`. If
+   * `cluster.leave()` has started the handover, the time counts from there.
+   *
+   * @default '10s'
+   */
+  readonly handover?: Duration | undefined;
+}
+
+/**
+ * The client that `embed` returns. Its `close()` also stops this process's node, unless another client still uses the
+ * node.
+ */
+export type EmbeddedClient = LockClient & {
+  readonly cluster: EmbeddedCluster;
+  close(options: EmbeddedCloseOptions | undefined): Promise<void>;
+};
 
 /** Options of `cluster.leave()`. */
 export interface LeaveOptions {
@@ -54,6 +78,17 @@ export interface EmbeddedCluster {
    */
   settled(): Promise<SettledState>;
   /**
+   * Resolves with the metrics of this machine's instance, in the text format of Prometheus, whichever process hosts it.
+   * Never rejects: if they cannot be read within 2 s, the result is only `lockd_instance_state{state="ready"} 0`, and
+   * `log` gets the reason. After `close()`, the result is empty.
+   *
+   * @example
+   * ```ts
+   * app.get('/metrics', async () => (await register.metrics()) + (await locks.cluster.metrics()));
+   * ```
+   */
+  metrics(): Promise<string>;
+  /**
    * Hands this instance's vote over to another instance. The client keeps working. Call this method first at shutdown,
    * so that the cluster survives even if the rest of the shutdown hangs. `close()` includes it.
    *
@@ -94,8 +129,12 @@ export interface EmbeddedCluster {
  */
 export function clusterOf(
   client: LockClient,
-  reference: InstanceReference,
-  parts: { readonly clock: Clock; readonly log: Logger | undefined; readonly isClosing: () => boolean },
+  reference: Pick<InstanceReference, 'leave'> & { readonly instance: Pick<Instance, 'status' | 'metrics' | 'init'> },
+  parts: {
+    readonly clock: Pick<Clock, 'after' | 'wallMs'>;
+    readonly log: Logger | undefined;
+    readonly isClosing: () => boolean;
+  },
 ): EmbeddedCluster {
   const { clock, log, isClosing } = parts;
   const { instance } = reference;
@@ -134,8 +173,29 @@ export function clusterOf(
   for (const event of ['disconnected', 'suspect'] as const) client.on(event, troubled);
   for (const event of ['connected', 'opened', 'recovered'] as const) client.on(event, recovered);
 
+  const readMetrics = async (): Promise<string> => {
+    try {
+      if (instance.metrics === undefined) throw new Error('an older copy of lockd in this process runs the instance');
+      return await instance.metrics();
+    } catch (error) {
+      if (isClosing()) return '';
+      // Not a warning, because this is normal while another process takes the instance over.
+      ignoreFailure(() => log?.info('cannot read the metrics', { reason: thrownText(error) }));
+      return NOT_READY_METRIC;
+    }
+  };
+  /** Concurrent calls share one read, so that a flood of requests opens one connection. */
+  let reading: Promise<string> | undefined;
+
   return {
     status,
+    async metrics() {
+      if (isClosing()) return '';
+      reading ??= readMetrics().finally(() => {
+        reading = undefined;
+      });
+      return reading;
+    },
     init: async (options) => instance.init(parseInitOptions(options), (line) => log?.info(line)),
     leave: async (options) => reference.leave(parseLeaveOptions(options)),
     async settled() {
@@ -154,6 +214,17 @@ export function clusterOf(
       });
     },
   };
+}
+
+/**
+ * Separates `handover` from the client's own options. Accepts any argument, because `close` may be an event listener.
+ */
+export function splitCloseOptions(
+  given: EmbeddedCloseOptions | undefined,
+): [CloseOptions | undefined, handoverMs: number] {
+  if (typeof given !== 'object' || given === null || !('handover' in given)) return [given, HANDOVER_MS];
+  const { handover, ...options } = given;
+  return [options, parseDuration(handover, '`handover`') ?? HANDOVER_MS];
 }
 
 /**
@@ -181,7 +252,7 @@ function parseInitOptions(options: InitOptions | undefined): InitRequest {
 }
 
 /** Returns milliseconds, or undefined if the option is not set. Throws LOCKD_INVALID. */
-export function parseDuration(given: unknown, what: string): number | undefined {
+function parseDuration(given: unknown, what: string): number | undefined {
   if (given === undefined) return undefined;
   const ms = durationMs(given);
   if (ms !== undefined && ms >= 0 && ms <= LIMITS.maxTtlMs * 2) return ms;

@@ -126,7 +126,12 @@ export interface EmbedOptions extends SessionOptions {
    * @default 'keep'
    */
   readonly onCrash?: 'keep' | 'release' | undefined;
-  /** Receives the log of the node, while this process hosts it. @default silent */
+  /**
+   * Receives the log of the node, while this process hosts it. In every process, it also receives at least this
+   * client's warnings, with the field `code`. They remain process warnings, so the global `console` gets no copy.
+   *
+   * @default silent
+   */
   readonly log?: Logger | undefined;
   /**
    * Resolves without waiting for a session. If false, `embed` waits for one like `connect`. With `'kubernetes:…'`, the

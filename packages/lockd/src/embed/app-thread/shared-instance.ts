@@ -46,6 +46,11 @@ export interface Instance {
    * asked for its status only if `state` depends on it.
    */
   status(client: LockClient, isStateOnly?: boolean): Promise<InstanceStatus>;
+  /**
+   * Reads the instance's `/metrics`, or rejects, within a bounded time. Absent if a copy of lockd before 0.8 has created
+   * this object.
+   */
+  metrics?(): Promise<string>;
   /** Implements `cluster.init()`. Rejects with an `InitError`. */
   init(request: InitRequest, notify: (line: string) => void): Promise<InitResult>;
   /**

@@ -12,7 +12,12 @@ import { warn, warnOnce } from '@lockd/client/protocol';
 import { instanceWarnings } from '../../../explain/conditions.ts';
 import { spaceRemedy } from '../../../node/remedies.ts';
 import { logDirectory } from '../../../storage/data-directory.ts';
-import { directoryAgent, isListeningInDirectory, socketProblem } from '../../../storage/directory-socket.ts';
+import {
+  dialDirectoryOrPort,
+  directoryAgent,
+  isListeningInDirectory,
+  socketProblem,
+} from '../../../storage/directory-socket.ts';
 import { awaitSilence, heartbeatFile } from '../../../storage/heartbeat.ts';
 import { awaitVacancy } from '../../../storage/host-claim.ts';
 import { lastHostName } from '../../../storage/local-machine.ts';
@@ -27,6 +32,7 @@ import { containerMountOf } from '../container.ts';
 import { ensureIdentity, isDirectoryOf, type LocalIdentity, replaceClusterId } from '../directory.ts';
 import { HostElection, isDirectoryLocked } from '../host-election.ts';
 import type { InstanceSettings } from '../options.ts';
+import { scrape } from '../scrape.ts';
 import type { Instance, InstanceStatus } from '../shared-instance.ts';
 import { NO_SESSION } from '../shared-instance.ts';
 import { startMarker } from '../start-marker.ts';
@@ -211,6 +217,11 @@ export class ThisMachine implements Instance {
       `the node on port ${port} has another ${answer.isReachable ? 'cluster ID' : 'auth token'} than this process, because a file in ${dataDir} was deleted or replaced, or the node has another \`dataDir\`: restart all processes that use this port, with the same \`dataDir\``,
       undefined,
     );
+  }
+
+  async metrics(): Promise<string> {
+    const address = { host: HOST, port: this.#settings.port };
+    return scrape(address, await dialDirectoryOrPort(this.#settings.dataDir, address), this.#clock);
   }
 
   async init(): Promise<never> {

@@ -159,6 +159,12 @@ export class Clustered implements Instance {
     };
   }
 
+  async metrics(): Promise<string> {
+    const { host } = this.#state;
+    if (host === undefined) throw new Error(problemOf(this.#state));
+    return this.#machine.scrape(ownAddresses(host, this.#settings).local);
+  }
+
   async init(request: InitRequest, notify: (line: string) => void): Promise<InitResult> {
     const { clock, dial, resolver, keptAlive } = this.#machine;
     const discover = commandDiscoveryOf(this.#peers, this.#peersPort, resolver, clock);

@@ -1,7 +1,9 @@
 /** What `Clustered` needs from its process and machine. The simulator has the other implementation. */
+import { connect } from 'node:tls';
 import { type Connection, type ConnectionHandler, type Transport, webSocketTransport } from '@lockd/client';
-import { DIRECT, secretTls, withSecureContext } from '@lockd/client/node';
+import { DIRECT, directSocket, secretTls, withSecureContext } from '@lockd/client/node';
 import { type WarningCode, warn } from '@lockd/client/protocol';
+import type { HostPort } from '../../../config/addresses.ts';
 import { type Clock, keptAlive, realClock } from '../../../support/clock.ts';
 import type { Dialer } from '../../discovery/control-connection.ts';
 import { dialControl } from '../../discovery/dial.ts';
@@ -15,6 +17,7 @@ import type { InstanceConfiguration } from '../../worker-thread/member/instance-
 import { containerMountOf, type Mount } from '../container.ts';
 import { HostElection } from '../host-election.ts';
 import type { InstanceSettings } from '../options.ts';
+import { scrape } from '../scrape.ts';
 import { startMarker } from '../start-marker.ts';
 import { warnAtExit } from './exit-warning.ts';
 import { InPod } from './in-pod.ts';
@@ -45,6 +48,8 @@ export interface Machine extends Dialer {
   readonly pod: Pick<InPod, 'locate' | 'failureDomain'> | undefined;
   election(start: () => Promise<HostedInstance>): Election;
   startInstance(configuration: InstanceConfiguration, options: ServerThreadOptions): Promise<HostedInstance>;
+  /** Reads the `/metrics` of an instance, within a bounded time. */
+  scrape(address: HostPort): Promise<string>;
   readDirectoryId(): string;
   readonly keptAlive: typeof keptAlive;
   readonly warnAtExit: typeof warnAtExit;
@@ -79,6 +84,10 @@ export function realMachine(settings: InstanceSettings): Machine {
         isLastOfVoter: () => thread.checkSync('isLastOfVoter', EXIT_CHECK_MS),
         stop: (reason) => thread.stop(reason),
       };
+    },
+    scrape(address) {
+      const socket = directSocket(() => connect({ ...tls, ...address }));
+      return scrape(address, socket, realClock);
     },
     readDirectoryId: () => readDirectoryId(dataDir),
     keptAlive,

@@ -135,7 +135,7 @@ class PodPlatform implements Platform {
     this.#random = random;
     this.#initCommand = environment.initCommand;
     this.#list = new PodList(api, self.selector, clock);
-    this.#warnings = new PodWarnings(clock, (code, message) => this.#warn(code, message));
+    this.#warnings = new PodWarnings(clock, (code, message) => this.#pod.warn(code, message));
     this.#checkAtMs = clock.nowMs() + TIMING.firstCheckMs;
     this.#dependencies = {
       clock,
@@ -242,11 +242,6 @@ class PodPlatform implements Platform {
     return this.#finding?.reason ?? (isAdviceWrong ? `no cluster exists yet: ${CREATING}` : reason);
   }
 
-  #warn(code: WarningCode, message: string): void {
-    this.#log.warn(message);
-    this.#pod.warn(code, message);
-  }
-
   async #leaveWithPod(instance: Instance): Promise<void> {
     const { api, identity: self } = this.#pod;
     const onProblem = (problem: string | undefined): void => {
@@ -264,7 +259,7 @@ class PodPlatform implements Platform {
     const dependencies = { api, self, clock: this.#clock, random: this.#random, onProblem, onRead };
     if (!(await watchOwnPod(dependencies, this.#stopping.signal))) return;
     onRead(DELETED);
-    this.#warn('LOCKD_POD_DELETED', `this instance is stopping, because ${DELETED}`);
+    this.#pod.warn('LOCKD_POD_DELETED', `this instance is stopping, because ${DELETED}`);
     await instance.retire(DELETED, TIMING.deletedMs);
   }
 

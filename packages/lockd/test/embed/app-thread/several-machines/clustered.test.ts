@@ -57,6 +57,7 @@ class FakeMachine implements Machine {
     isListening: async () => false,
   };
   readonly keptAlive: Machine['keptAlive'] = (work) => work;
+  readonly scrape: Machine['scrape'] = async () => '';
   readonly readDirectoryId = () => this.directoryId;
 
   warnAtExit(check: () => boolean) {

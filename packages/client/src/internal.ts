@@ -1,0 +1,2 @@
+/** `@lockd/client/internal`: what only the `lockd` package needs. This entry point is not published, so it may change. */
+export { notifyOfWarning, onWarning } from './protocol/warn.ts';

@@ -1,0 +1,51 @@
+/** A client of the test cluster with the interface of `embed`. */
+import type { ConnectOptions, LockClient } from '@lockd/client';
+import { type EmbedHooks, OUTER_CALL } from '@lockd/client/node';
+import { clusterOf, type EmbeddedClient, splitCloseOptions } from '../embed/app-thread/cluster-api.ts';
+import { EMBED_CALL, type EmbedOptions } from '../embed/app-thread/options.ts';
+import type { InstanceStatus } from '../embed/app-thread/shared-instance.ts';
+import { InitError } from '../embed/discovery/init-error.ts';
+import type { NodeService } from '../node/node-service.ts';
+import type { Clock } from '../support/clock.ts';
+
+interface TestClusterParts {
+  readonly clock: Pick<Clock, 'after' | 'wallMs'>;
+  connect(options: ConnectOptions): Promise<LockClient>;
+  advanceUntil(promise: Promise<void>): Promise<void>;
+  /** Returns the leader, or else a running node. */
+  node(): NodeService | undefined;
+}
+
+export async function embedInTest(options: Partial<EmbedOptions>, parts: TestClusterParts): Promise<EmbeddedClient> {
+  let isClosed = false;
+  const hooks: EmbedHooks = {
+    life: undefined,
+    // Each client stands for a process of its own, so their schedules are no duplicates.
+    onSchedule() {},
+    async close(given, closeClient) {
+      const [own] = splitCloseOptions(given);
+      const closing = closeClient(own);
+      await (parts.node()?.isServing === true ? closing : parts.advanceUntil(closing));
+      isClosed = true;
+    },
+  };
+  const passedOn = Object.entries(options).filter(([name]) => EMBED_CALL.added?.includes(name) !== true);
+  const own = { background: options.background ?? true, [OUTER_CALL]: { ...EMBED_CALL, hooks } };
+  const client = await parts.connect({ ...Object.fromEntries(passedOn), ...own });
+  const instance = {
+    status: async () => statusOf(parts.node(), isClosed),
+    metrics: async () => parts.node()?.metrics() ?? Promise.reject(new Error('no node is running')),
+    init: () => Promise.reject(new InitError('initialized', 'a test cluster creates itself')),
+  };
+  const reference = { instance, leave: async () => {} };
+  const cluster = clusterOf(client, reference, { clock: parts.clock, log: undefined, isClosing: () => isClosed });
+  return Object.assign(client, { cluster });
+}
+
+function statusOf(service: NodeService | undefined, isClosed: boolean): InstanceStatus {
+  const node = service?.status() ?? null;
+  const common = { warnings: [], clusterId: node?.clusterId ?? null, isHost: false, dataDir: '' };
+  if (isClosed) return { ...common, state: 'pending', reason: 'the client is closed', node: null };
+  if (service?.isServing === true) return { ...common, state: 'ready', reason: null, node };
+  return { ...common, state: 'no-quorum', reason: 'the test cluster has no leader: call restartNodes()', node };
+}
