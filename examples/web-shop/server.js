@@ -2,7 +2,7 @@
 
 import { createServer } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
-import { embed } from 'lockd';
+import { embed, LockdError } from 'lockd';
 
 const { LOCKD_PEERS, LOCKD_SECRET, LOCKD_FAILURE_DOMAIN, LOCKS_PORT, HOST, PORT = 3000, DATABASE_URL } = process.env;
 // 3 is for persistent disks, which the pods of a Kubernetes Deployment do not have.
@@ -40,15 +40,22 @@ let isReady = false;
 
 async function route({ method, url }) {
   if (url === '/livez') return [200, 'alive'];
-  if (url === '/readyz') return isReady ? [200, 'ready'] : [503, (await locks.cluster.status()).reason ?? 'starting'];
+  if (url === '/readyz') return isReady ? [200, 'ready'] : [503, 'starting'];
   if (method !== 'PUT' || !url.startsWith('/orders/')) return [404, 'not found'];
   const ticket = await sell(url.slice('/orders/'.length));
   return ticket === null ? [410, 'sold out'] : [200, String(ticket)];
 }
 
+/** The message goes only to the log, because it may name hosts, addresses and other holders. */
+function failure(error) {
+  console.error(error.stack);
+  const isUnavailable = error instanceof LockdError && error.retryable && error.code !== 'LOCKD_LOST';
+  return isUnavailable ? [503, 'try again'] : [500, 'internal error'];
+}
+
 const server = createServer((request, response) => {
   void route(request)
-    .catch((error) => [503, error.message])
+    .catch(failure)
     .then(([status, text]) => response.writeHead(status, { connection: 'close' }).end(text));
 }).listen(PORT, HOST);
 

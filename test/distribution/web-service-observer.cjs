@@ -1,0 +1,40 @@
+// Preloaded into an instance of the guide's service. It collects the spans, and injects the faults that the test requests.
+const { trace } = require('@opentelemetry/api');
+const { HttpInstrumentation } = require('@opentelemetry/instrumentation-http');
+const { PgInstrumentation } = require('@opentelemetry/instrumentation-pg');
+const { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } = require('@opentelemetry/sdk-trace-node');
+
+const exporter = new InMemorySpanExporter();
+const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });
+provider.register();
+for (const each of [new HttpInstrumentation(), new PgInstrumentation()]) each.setTracerProvider(provider);
+// An instrumentation patches its module when that is required.
+require('node:http');
+const { Client } = require('pg');
+
+/** `signal` is raised before the next statement of a request that starts with `before`. */
+let fault;
+Client.prototype.query = new Proxy(Reflect.get(Client.prototype, 'query'), {
+  apply(query, client, args) {
+    if (fault !== undefined && args[0].startsWith(fault.before) && trace.getActiveSpan()?.name === 'POST') {
+      const { signal } = fault;
+      fault = undefined;
+      process.send('injected');
+      process.kill(process.pid, signal);
+    }
+    return Reflect.apply(query, client, args);
+  },
+});
+
+const summaryOf = (span) => ({
+  ...span.attributes,
+  name: span.name,
+  traceId: span.spanContext().traceId,
+  isRoot: span.parentSpanContext === undefined,
+  status: span.status,
+});
+
+process.on('message', (message) => {
+  if (message === 'spans') process.send(exporter.getFinishedSpans().map(summaryOf));
+  else fault = message;
+});

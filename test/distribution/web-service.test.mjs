@@ -1,0 +1,256 @@
+// Builds the program of docs/guides/web-service.md against the packed archive, and runs it with PostgreSQL.
+
+import { once } from 'node:events';
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { installedServers, startServer } from '../../examples/databases/src/servers.ts';
+import { execute } from '../../scripts/installs/execute.mjs';
+import { binary, write } from '../../scripts/installs/programs.mjs';
+import { root } from '../../scripts/lib/root.mjs';
+import { jsonLines, lockd, reservePorts, Subprocess, until } from '../../tools/testkit/index.js';
+import { archive } from './archive.ts';
+
+const GUIDE = readFileSync(join(root, 'docs/guides/web-service.md'), 'utf8');
+const TELEMETRY = ['sdk-trace-node@2', 'instrumentation-http@0.223', 'instrumentation-pg@0.76'];
+const SECRET = 's'.repeat(32);
+const WAIT_MS = 120_000;
+/** The level of pino. */
+const WARN = 40;
+const postgres = installedServers().find(({ name }) => name === 'PostgreSQL');
+
+let work;
+let project;
+let server;
+let pool;
+
+const databaseVariables = () => ({ PGHOST: server.socket, PGPORT: '5432', PGUSER: 'postgres', PGDATABASE: 'postgres' });
+const eventually = (what, look) => until(what, look, WAIT_MS, 100);
+
+/** One process of the service. It uses `port` for lockd, and `port + 3` for HTTP. */
+class Instance extends Subprocess {
+  constructor(framework, port, peers) {
+    const env = {
+      ...databaseVariables(),
+      ...{ HOST: '127.0.0.1', PORT: port + 3, HOME: join(work, String(port)) },
+      ...{ LOCKD_PEERS: peers, LOCKD_SECRET: SECRET, LOCKS_PORT: port, SESSION_TTL: '5s' },
+    };
+    const stdio = ['ignore', 'pipe', 'pipe', 'ipc'];
+    super(process.execPath, ['--import', './observer.cjs', `${framework}.js`], { cwd: project, env, stdio });
+    this.port = port;
+    onTestFinished(({ task }) => {
+      if (task.result?.state === 'fail')
+        console.log(
+          port,
+          this.log.filter(({ reqId }) => !reqId),
+          this.stderr,
+        );
+      this.child.kill('SIGKILL');
+      return this.exited;
+    });
+  }
+
+  get log() {
+    return jsonLines(this.stdout);
+  }
+
+  /** The status is 0 if the connection fails. */
+  async request(method, path) {
+    try {
+      const response = await fetch(`http://127.0.0.1:${this.port + 3}${path}`, {
+        method,
+        headers: { connection: 'close' },
+      });
+      return { status: response.status, text: await response.text() };
+    } catch {
+      return { status: 0, text: '' };
+    }
+  }
+
+  credit = (id) => this.request('POST', `/credit/${id}`);
+  metrics = async () => (await this.request('GET', '/metrics')).text;
+  ready = () => eventually('readiness', async () => (await this.request('GET', '/readyz')).status === 200);
+  logged = (code) => eventually(code, () => this.log.find((line) => line.code === code));
+
+  /** Sends a message to the observer, and resolves to its answer. */
+  async ask(message) {
+    this.child.send(message);
+    return (await once(this.child, 'message', { signal: AbortSignal.timeout(WAIT_MS) }))[0];
+  }
+
+  async shutDown() {
+    this.child.kill('SIGTERM');
+    expect(await this.ended(WAIT_MS)).toBe(0);
+  }
+}
+
+/** Keeps crediting one account through each of `instances`, also through one that replaces it in the array. */
+function startCustomers(instances) {
+  const balances = [];
+  const failures = [];
+  const stopping = new AbortController();
+  const running = instances.map(async (_, index) => {
+    while (!stopping.signal.aborted) {
+      const response = await instances[index].credit('shared');
+      if (response.status === 200) balances.push(JSON.parse(response.text).balance);
+      else failures.push(response);
+      await sleep(100);
+    }
+  });
+  onTestFinished(() => stopping.abort());
+  return {
+    balances,
+    failures,
+    progress(from = balances.length) {
+      return eventually('ten more credits', () => balances.length >= from + 10);
+    },
+    stop() {
+      stopping.abort();
+      return Promise.all(running);
+    },
+  };
+}
+
+/** Waits until the metrics of the application show three ready voters, and one leader. */
+async function untilHealthy(instances) {
+  await eventually('a healthy cluster', async () => {
+    const lines = (await Promise.all(instances.map(({ metrics }) => metrics()))).join('').split('\n');
+    const count = (series) => lines.filter((line) => line === `lockd_${series} 1`).length;
+    const series = ['instance_state{state="ready"}', 'instance_role{role="voter"}', 'raft_is_leader'];
+    return series.map(count).join() === '3,3,1' && count('failure_tolerance') > 0;
+  });
+}
+
+/** Lets a tick succeed and another one fail, and checks their traces, those of the requests, and the log. */
+async function checkTelemetry(instances) {
+  const spans = async () => (await Promise.all(instances.map((instance) => instance.ask('spans')))).flat();
+  const spanWith = (key, value) => eventually(value, async () => (await spans()).find((span) => span[key] === value));
+  const traceOf = async ({ traceId }) => (await spans()).filter((span) => span.traceId === traceId);
+  const namesIn = async (span) => (await traceOf(span)).map(({ name }) => name.replace(/ postgres$/, ''));
+  const queries = (...own) => ['BEGIN', 'WITH', 'SELECT', ...own, 'COMMIT'].map((word) => `pg.query:${word}`);
+
+  const tick = await spanWith('lockd.outcome', 'succeeded');
+  expect(tick).toMatchObject({ name: 'lockd run report', 'lockd.name': 'report', isRoot: true });
+  expect(await namesIn(tick)).toEqual(expect.arrayContaining(queries('INSERT')));
+  const wait = await spanWith('lockd.outcome', 'granted');
+  expect(wait).toMatchObject({ name: 'lockd wait', 'lockd.name': 'account:shared', isRoot: false });
+  expect(await namesIn(wait)).toEqual(expect.arrayContaining(['POST', ...queries('INSERT')]));
+
+  await pool.query('ALTER TABLE reports RENAME TO hidden');
+  const failed = await spanWith('error.type', '42P01');
+  const warning = await eventually('the warning', () =>
+    instances.flatMap(({ log }) => log).find(({ msg }) => msg.includes('"reports" does not exist')),
+  );
+  await pool.query('ALTER TABLE hidden RENAME TO reports');
+  expect(warning).toMatchObject({ level: WARN, code: 'LOCKD_UNHANDLED_ERROR' });
+  const run = (await traceOf(failed)).find(({ isRoot }) => isRoot);
+  expect([run['lockd.outcome'], run['error.type'], run.status]).toEqual(['failed', '42P01', { code: 2 }]);
+  const roots = new Set((await spans()).flatMap(({ name, isRoot }) => (isRoot ? name : [])));
+  expect(roots).toEqual(new Set(['GET', 'POST', 'lockd run report']));
+}
+
+describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('the guide (needs PostgreSQL)', () => {
+  beforeAll(async () => {
+    work = mkdtempSync(join(tmpdir(), 'lockd-service-'));
+    const files = [...GUIDE.matchAll(/^```\w+\n\/\/ (\S+)\n(.*?)^```/gms)].map(([, name, text]) => [name, text]);
+    project = write(work, 'service', { ...Object.fromEntries(files), 'package.json': '{ "type": "module" }' });
+    cpSync(join(import.meta.dirname, 'web-service-observer.cjs'), join(project, 'observer.cjs'));
+    const libraries = [...GUIDE.matchAll(/^npm install (?:-D )?(.*)/gm)].flatMap(([, names]) => names.split(' '));
+    const telemetry = TELEMETRY.map((name) => `@opentelemetry/${name}`);
+    await execute('npm', ['install', '--no-audit', '--ignore-scripts', archive, ...libraries, ...telemetry], project);
+    await execute(binary(project, 'tsc'), [], project);
+    server = await startServer(postgres);
+    await execute(process.execPath, ['migrate.js'], project, databaseVariables());
+    const { Pool } = createRequire(join(project, 'package.json'))('pg');
+    pool = new Pool({ host: server.socket, port: 5432, user: 'postgres', database: 'postgres' });
+  });
+  afterAll(async () => {
+    await pool?.end();
+    await server?.stop();
+    rmSync(work, { recursive: true, force: true });
+  });
+
+  test('its unit test passes without a database or a warning', async () => {
+    const output = await execute(process.execPath, ['service.test.js'], project, { PGHOST: work });
+    expect(output).toContain('pass 1');
+    expect(output).not.toContain('Warning');
+  });
+
+  test('three instances lose no acknowledged write in a rolling restart, a crash and two pauses', async () => {
+    const first = await reservePorts(103);
+    const peers = [0, 1, 2].map((index) => `127.0.0.1:${first + index}`).join();
+    const start = (index) => new Instance('fastify', first + index, peers);
+    const instances = [0, 1, 2].map(start);
+    await Promise.all(instances.map(({ ready }) => ready()));
+    const refused = await instances[0].credit('shared');
+    expect(refused.status).toBe(503);
+    expect(await instances[0].metrics()).toContain('lockd_instance_state{state="uninitialized"} 1');
+    await eventually('the advice', () =>
+      instances[0].log.some(({ level, code, msg }) => level === WARN && code && msg.includes('lockd init')),
+    );
+    expect(await lockd('init', '--peers', peers, '--secret', SECRET)).toMatchObject({ code: 0 });
+    await untilHealthy(instances);
+    const customers = startCustomers(instances);
+    await customers.progress();
+    await checkTelemetry(instances);
+
+    const originals = [...instances];
+    for (const index of [0, 1, 2]) {
+      await instances[index].shutDown();
+      if (index === 0) await eventually('a long absence', () => instances[1].stdout.includes('waiting for a peer'));
+      instances[index] = start(index);
+      await untilHealthy(instances);
+      await customers.progress();
+    }
+    const peerWarnings = () =>
+      [...originals, ...instances].flatMap(({ log }) => log).filter(({ level, peer }) => level >= WARN && peer);
+    expect(peerWarnings()).toEqual([]);
+
+    await instances[0].ask({ signal: 'SIGKILL', before: 'COMMIT' });
+    await instances[0].exited;
+    await customers.progress();
+    expect(peerWarnings()).not.toEqual([]);
+    instances[0] = start(0);
+
+    // The first holder is paused before its guard, and the second between its read and its write.
+    for (const [index, before] of ['BEGIN', 'INSERT'].entries()) {
+      await untilHealthy(instances);
+      await instances[index + 1].ask({ signal: 'SIGSTOP', before });
+      await customers.progress();
+      instances[index + 1].child.kill('SIGCONT');
+    }
+    await instances[1].logged('LOCKD_STALE_TOKEN');
+    for (const paused of instances.slice(1)) await paused.logged('LOCKD_LOST');
+    await untilHealthy(instances);
+    await customers.progress();
+    await customers.stop();
+
+    // After a lost write, two customers would have been given the same balance.
+    const { balances, failures } = customers;
+    const { rows } = await pool.query("SELECT balance FROM accounts WHERE id = 'shared'");
+    expect(new Set(balances).size).toBe(balances.length);
+    expect(rows[0].balance).toBeGreaterThanOrEqual(Math.max(...balances));
+    // Fastify has its own text for a request that arrives while it closes.
+    const harmless = /^(?:|\{"requestId":"[\w-]+"\}|.*"message":"Service Unavailable".*)$/;
+    expect([refused, ...failures].filter(({ text }) => !harmless.test(text))).toEqual([]);
+    console.log(`${balances.length} credits were acknowledged, and the balance is ${rows[0].balance}`);
+  });
+
+  test.for([
+    ['express', ['Service Unavailable', 'Internal Server Error']],
+    ['hono', ['', '']],
+  ])('with %s, the service works, hides its errors, and stops', { tags: 'full' }, async ([framework, texts]) => {
+    const port = await reservePorts(101);
+    const instance = new Instance(framework, port, `127.0.0.1:${port}`);
+    await instance.ready();
+    expect(await instance.credit(framework)).toEqual({ status: 503, text: texts[0] });
+    expect(await instance.credit('too-long'.repeat(200))).toEqual({ status: 500, text: texts[1] });
+    expect(await lockd('init', '--peers', `127.0.0.1:${port}`, '--secret', SECRET)).toMatchObject({ code: 0 });
+    await eventually('a credit', async () => (await instance.credit(framework)).text === '{"balance":1}');
+    expect(await instance.metrics()).toContain('\nlockd_raft_is_leader 1\n');
+    await instance.shutDown();
+  });
+});
