@@ -7,10 +7,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { installedServers, startServer } from '../../examples/databases/src/servers.ts';
 import { execute } from '../../scripts/installs/execute.mjs';
 import { write } from '../../scripts/installs/programs.mjs';
 import { readJson } from '../../scripts/lib/root.mjs';
-import { reservePorts } from '../../tools/testkit/index.js';
+import { Release, reservePorts } from '../../tools/testkit/index.js';
 import { installable } from './archive.ts';
 
 const TOOLS = [
@@ -23,6 +24,7 @@ const TOOLS = [
   '@opentelemetry/api@1',
   '@opentelemetry/auto-instrumentations-node@0.81',
   '@sinonjs/fake-timers@15',
+  'pg@8',
   'jest@30',
   'jest-environment-jsdom@30',
   'vitest@4',
@@ -53,7 +55,7 @@ afterAll(() => rmSync(work, { recursive: true, force: true }));
 
 /** Writes a file into the project, and runs Node.js on it. Resolves to the output. */
 async function run(suffix, source, { node = process.execPath, args = [], env = {} } = {}) {
-  const port = await reservePorts(102);
+  const port = await reservePorts(111);
   const file = `${port}.${suffix}`;
   writeFileSync(join(project, file), source);
   return execute(node, [...args, file], project, { PORT: port, DATA_DIR: mkdtempSync(join(work, 'data-')), ...env });
@@ -170,7 +172,8 @@ describe.concurrent('a guest gets a lock, takes over and keeps the lock', () => 
         test('testCluster', async () => {
           jest.useRealTimers();
           const cluster = keep(await require('lockd/testing').testCluster());
-          const client = keep(await cluster.connect());
+          const client = keep(await cluster.embed());
+          expect(await client.cluster.settled()).toBe('ready');
           await client.withLock('name', keep);
           await cluster.close();
         });`;
@@ -188,6 +191,69 @@ describe.concurrent('a guest gets a lock, takes over and keeps the lock', () => 
     return run('test.mjs', source, { args: ['node_modules/vitest/vitest.mjs', 'run', `--environment=${environment}`] });
   });
 });
+
+const postgres = installedServers().find(({ name }) => name === 'PostgreSQL');
+
+describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')(
+  'with PostgreSQL, the log, metrics, spans and transactions work',
+  () => {
+    const env = {};
+    beforeAll(async () => {
+      const server = await startServer(postgres);
+      env.TEST_DATABASE_SOCKET = server.socket;
+      return () => server.stop();
+    });
+
+    test('in CommonJS, beside nock and fake timers, and as a guest of 0.7.0', async ({ onTestFinished }) => {
+      const release = new Release('0.7.0');
+      onTestFinished(() => release.remove());
+      const source = `
+      require('nock-14').disableNetConnect();
+      const { tick } = require('@sinonjs/fake-timers').install({ toNotFake: ['nextTick'], now: Date.now() });
+      require('./scenario.cjs')(require('lockd').embed, tick).then(async () => {
+        const cluster = await require('lockd/testing').testCluster();
+        const locks = await cluster.embed();
+        console.log('the test cluster is', await locks.cluster.settled());
+        await locks.close({ handover: '8s' });
+        await cluster.close();
+      });`;
+      // Without this flag, `require` loads the ES modules.
+      const args = ['--no-experimental-require-module'];
+      const OTHER_PACKAGE = release.urlOf('lockd/dist/esm/index.js');
+      expect(await run('cjs', source, { args, env: { ...env, OTHER_PACKAGE } })).toContain('the test cluster is ready');
+    });
+
+    test('in the one of eleven instances that is no member', { tags: 'full' }, () => {
+      const source = `
+      import { setTimeout as sleep } from 'node:timers/promises';
+      import { embed } from 'lockd';
+      import embedObserved from './integrations.cjs';
+      const NO_MEMBER = 'lockd_instance_role{role="client"} 1';
+      setTimeout(() => process.exit(1), 400_000).unref();
+      const fleet = [];
+      const peers = [];
+      for (let port = Number(process.env.PORT); fleet.length < 11; port++) {
+        peers.push('127.0.0.1:' + port);
+        const dataDir = process.env.DATA_DIR + '/' + port;
+        fleet.push(await embedObserved(embed, { peers: () => peers, host: '127.0.0.1', port, dataDir, secret: 's'.repeat(32) }));
+        if (fleet.length === 1) await fleet[0].locks.cluster.init();
+        await fleet.at(-1).locks.cluster.settled();
+      }
+      let outsider;
+      while (outsider === undefined) {
+        await sleep(500);
+        for (const each of fleet) {
+          const text = await each.locks.cluster.metrics();
+          if (text.includes(NO_MEMBER) && !text.includes('lockd_raft_is_leader')) outsider = each;
+        }
+      }
+      await outsider.checkOpen('outsider', NO_MEMBER);
+      await Promise.all(fleet.map(({ locks }) => locks.close({ handover: 0 })));
+      await outsider.checkClosed();`;
+      return run('mjs', source, { env });
+    });
+  },
+);
 
 describe.concurrent('where lockd cannot work, the error names the remedy', () => {
   const options = "{ peers: 'this-machine', port: Number(process.env.PORT), dataDir: process.env.DATA_DIR }";

@@ -81,9 +81,10 @@ class Instance extends Subprocess {
     return (await once(this.child, 'message', { signal: AbortSignal.timeout(WAIT_MS) }))[0];
   }
 
-  async shutDown() {
+  /** Resolves to the exit code. */
+  shutDown() {
     this.child.kill('SIGTERM');
-    expect(await this.ended(WAIT_MS)).toBe(0);
+    return this.ended(WAIT_MS);
   }
 }
 
@@ -199,7 +200,7 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
 
     const originals = [...instances];
     for (const index of [0, 1, 2]) {
-      await instances[index].shutDown();
+      expect(await instances[index].shutDown()).toBe(0);
       if (index === 0) await eventually('a long absence', () => instances[1].stdout.includes('waiting for a peer'));
       instances[index] = start(index);
       await untilHealthy(instances);
@@ -251,6 +252,6 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     expect(await lockd('init', '--peers', `127.0.0.1:${port}`, '--secret', SECRET)).toMatchObject({ code: 0 });
     await eventually('a credit', async () => (await instance.credit(framework)).text === '{"balance":1}');
     expect(await instance.metrics()).toContain('\nlockd_raft_is_leader 1\n');
-    await instance.shutDown();
+    expect(await instance.shutDown()).toBe(0);
   });
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { embed } from 'lockd';
 
-const [role, options] = process.argv.slice(2);
+const [role, options, specifier = 'lockd'] = process.argv.slice(2);
+const { embed } = await import(specifier);
 process.on('disconnect', () => process.exit());
 const locks = await embed({ ...JSON.parse(options), requestTimeout: '60s' });
 if (role === 'host') {

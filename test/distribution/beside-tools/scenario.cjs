@@ -3,6 +3,7 @@ const assert = require('node:assert/strict');
 const { fork } = require('node:child_process');
 const events = require('node:events');
 const path = require('node:path');
+const embedObserved = require('./integrations.cjs');
 
 const port = Number(process.env.PORT);
 const secret = 's'.repeat(32);
@@ -24,15 +25,17 @@ async function takeOver(embed, options, advanceTime) {
   await visitor.withLock('other', { wait: '60s' }, () => {});
   await visitor.close();
 
-  const locks = await embed(options);
+  const { locks, checkOpen, checkClosed } = await embedObserved(embed, options);
   const held = await locks.acquire('held', { wait: '60s' });
   assert.equal((await locks.cluster.status()).isHost, false);
+  await checkOpen('guest');
   advanceTime(1000);
 
   host.kill('SIGKILL');
   await events.once(host, 'exit');
   assert.ok((await locks.withLock('other', { wait: '60s' }, (lock) => lock.token)) > held.token);
   assert.equal((await locks.cluster.status()).isHost, true);
+  await checkOpen('host');
   advanceTime(1000);
   const [exitCode] = await events.once(startWithoutTools('guest', options), 'exit');
   assert.equal(exitCode, 0);
@@ -42,8 +45,10 @@ async function takeOver(embed, options, advanceTime) {
   assert.ok(held.held);
   await held.release();
   await locks.close({ handover: 0 });
+  await checkClosed();
 }
 
 function startWithoutTools(role, options) {
-  return fork(path.join(__dirname, 'other-process.mjs'), [role, JSON.stringify(options)], { env: {}, execArgv: [] });
+  const args = [role, JSON.stringify(options), process.env.OTHER_PACKAGE ?? 'lockd'];
+  return fork(path.join(__dirname, 'other-process.mjs'), args, { env: {}, execArgv: [] });
 }

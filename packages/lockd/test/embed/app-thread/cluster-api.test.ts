@@ -16,7 +16,7 @@ function start(given: object = {}) {
   };
   const leave = vi.fn<InstanceReference['leave']>();
   const parts = { clock, log: undefined, isClosing: () => client.isClosing };
-  const cluster = clusterOf(client as unknown as LockClient, { instance, leave } as never, parts);
+  const cluster = clusterOf(client as unknown as LockClient, { instance, leave }, parts);
   const warnings = processWarnings();
   const warningsAfter = async (ms: number): Promise<string[]> => {
     clock.advance(ms);
