@@ -46,7 +46,7 @@ export const TOPICS = [
     page: 'client/connecting.md',
     title: 'Connecting',
     first: ['connect', 'ConnectOptions'],
-    names: /^(?:connect$|ConnectOptions|Tls|[eE]ndpoint)/,
+    names: /^(?:connect$|ConnectOptions|Tls|Tracer|Span|[eE]ndpoint)/,
   },
   {
     page: 'client/lock-client.md',
