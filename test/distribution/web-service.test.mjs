@@ -12,7 +12,7 @@ import { execute } from '../../scripts/installs/execute.mjs';
 import { binary, write } from '../../scripts/installs/programs.mjs';
 import { root } from '../../scripts/lib/root.mjs';
 import { jsonLines, lockd, reservePorts, Subprocess, until } from '../../tools/testkit/index.js';
-import { archive } from './archive.ts';
+import { installable } from './archive.ts';
 
 const GUIDE = readFileSync(join(root, 'docs/guides/web-service.md'), 'utf8');
 const TELEMETRY = ['sdk-trace-node@2', 'instrumentation-http@0.223', 'instrumentation-pg@0.76'];
@@ -161,7 +161,11 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     cpSync(join(import.meta.dirname, 'web-service-observer.cjs'), join(project, 'observer.cjs'));
     const libraries = [...GUIDE.matchAll(/^npm install (?:-D )?(.*)/gm)].flatMap(([, names]) => names.split(' '));
     const telemetry = TELEMETRY.map((name) => `@opentelemetry/${name}`);
-    await execute('npm', ['install', '--no-audit', '--ignore-scripts', archive, ...libraries, ...telemetry], project);
+    await execute(
+      'npm',
+      ['install', '--no-audit', '--ignore-scripts', installable, ...libraries, ...telemetry],
+      project,
+    );
     await execute(binary(project, 'tsc'), [], project);
     server = await startServer(postgres);
     await execute(process.execPath, ['migrate.js'], project, databaseVariables());
