@@ -1,7 +1,9 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { parseSync } from 'oxc-parser';
 import { expect, test } from 'vitest';
+import { aliasOf, entriesOf, exportsOf, publicPackages } from '../scripts/package/contents.mjs';
 
 test.each(['client', 'lockd', 'raft'])(
   'the main and types fields of the %s package match its exports, for compilers that ignore exports',
@@ -27,21 +29,46 @@ test('typesVersions lists every entry point of the published package', () => {
   expect(typesVersions['*']).toEqual(Object.fromEntries(entries));
 });
 
-// A published export can never be removed. What the simulator needs belongs in `simulator.ts`.
-test('lockd/service exports the same values and types as in 0.5.0, and lockd/simulator is not published', () => {
-  const pathOf = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url));
-  // Types do not exist at run time, so compare the words of the export statements.
-  const namesIn = (source: Buffer): Set<string> =>
-    new Set(
-      String(source)
-        .replaceAll(/\/\*[^]*?\*\/|\/\/.*|from ['"].*/g, '')
-        .match(/\w+|\*/g),
-    );
-  const archive = pathOf('jepsen-style-tests/releases/types/0.5.0.tar.gz');
-  const released = namesIn(execFileSync('tar', ['-xzOf', archive, 'node_modules/lockd/dist/types/lockd/service.d.ts']));
-  expect(released).toContain('TableSink');
-  expect(namesIn(readFileSync(pathOf('packages/lockd/src/service.ts')))).toEqual(released);
-  expect(readFileSync(pathOf('package.json'), 'utf8')).not.toContain('"./simulator"');
+const pathOf = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url));
+const textOf = (path: string): string => readFileSync(pathOf(path), 'utf8');
+
+const stability = textOf('docs/operate/stability.md');
+/** Each published entry point, with its label in the table of the stability page. */
+const published = publicPackages.flatMap((description) =>
+  Object.entries(entriesOf(description)).map(([entry, source]) => {
+    const owner = aliasOf(description);
+    const name = entry === 'index' ? owner : `${owner}/${entry}`;
+    const label = new RegExp(`^\\| (Stable|Stable and closed|Internal) \\|[^|]*\`${name}\``, 'm').exec(stability)?.[1];
+    return { owner, name, source, label };
+  }),
+);
+
+test('the stability page labels every published entry point, and the internal ones are marked', () => {
+  expect(published.filter(({ label }) => label === undefined)).toEqual([]);
+  const marked = published.filter(({ source }) => textOf(source).split('*/')[0]?.includes('@internal'));
+  expect(marked).toEqual(published.filter(({ label }) => label === 'Internal'));
+});
+
+/** The names of a module's exported values and types, and `*` if it exports all of another. */
+function exportsIn(path: string, text: string): Set<string> {
+  const exported = parseSync(path, text).module.staticExports.flatMap((statement) => statement.entries);
+  return new Set(exported.map(({ exportName }) => exportName.name ?? '*'));
+}
+
+// A published export can never be removed. Shared code belongs in `@lockd/client/internal` or `lockd/simulator`.
+test.each(published.filter(({ label }) => label !== 'Stable'))(
+  '$name exports the same values and types as in 0.7.0',
+  ({ owner, source }) => {
+    const file = source.replace(/^packages\/(\w+)\/src(.*)\.ts$/, `node_modules/${owner}/dist/types/$1$2.d.ts`);
+    const archive = pathOf('jepsen-style-tests/releases/types/0.7.0.tar.gz');
+    const released = exportsIn(file, execFileSync('tar', ['-xzOf', archive, file], { encoding: 'utf8' }));
+    expect(released).not.toContain('*');
+    expect(exportsIn(source, textOf(source))).toEqual(released);
+  },
+);
+
+test("the root's manifest, which an install from git uses, has the entry points of the archive", () => {
+  expect(JSON.parse(textOf('package.json')).exports).toEqual(exportsOf(publicPackages[0]));
 });
 
 test('all packages declare the supported Node.js versions, and the CLI exits with 64 on any other', {

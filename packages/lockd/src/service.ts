@@ -1,8 +1,10 @@
 /**
  * `lockd/service`: a node without listeners or a data directory, for callers that supply their own network, disk and
- * clock. It also exports the simulator's network. Add no exports here: anything else that the simulator needs goes into
- * `simulator.ts`.
+ * clock. It also exports the simulator's network. Anything else that the simulator needs goes into `simulator.ts`.
+ *
+ * This entry point is `@internal`, and gets no new exports. See docs/operate/stability.md.
  */
+
 export { type BackupHeader, writeBackup } from './backup/backup-file.ts';
 export { BackupService } from './backup/backup-service.ts';
 export { firstIndex, firstIndexAt } from './backup/first-index.ts';

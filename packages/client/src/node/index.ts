@@ -1,4 +1,9 @@
-/** `@lockd/client/node`: what the SDK shares with the server and the CLI, and only Node.js can run. */
+/**
+ * `@lockd/client/node`: what the SDK shares with the server and the CLI, and only Node.js can run.
+ *
+ * @internal This entry point gets no new exports. See docs/operate/stability.md.
+ * @packageDocumentation
+ */
 
 export type { EmbedHooks } from '../api/lock-client.ts';
 export { OUTER_CALL, type OuterCall } from '../api/options/option-names.ts';

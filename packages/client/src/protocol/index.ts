@@ -1,4 +1,10 @@
-/** `@lockd/client/protocol`: the wire protocol, without any I/O. See docs/internals/protocol.md. */
+/**
+ * `@lockd/client/protocol`: the wire protocol, without any I/O. See docs/internals/protocol.md.
+ *
+ * @internal Except for the types of wire messages. This entry point gets no new exports.
+ * See docs/operate/stability.md.
+ * @packageDocumentation
+ */
 
 export {
   clientUrlProblem,

@@ -1,4 +1,10 @@
-/** Helpers for the process and the file system. Importing this module loads neither Raft nor LevelDB. */
+/**
+ * `@lockd/raft/system`: helpers for the process and the file system. Importing it loads neither Raft nor LevelDB.
+ *
+ * @internal This entry point gets no new exports. See docs/operate/stability.md.
+ * @packageDocumentation
+ */
+
 import { fdatasync, fsync } from 'node:fs';
 import { type FileHandle, open, rename } from 'node:fs/promises';
 import { loadAddon } from '#level-addon';
