@@ -51,3 +51,11 @@ test.each(['index', 'embed/thread-bridge/node-thread'])(
     expect(ofRaft(path)).toEqual([]);
   },
 );
+
+test("each import() in the application's thread first checks that lockd's files were not replaced", () => {
+  const inApplication = /^packages\/lockd\/src\/embed\/(?!worker-thread|thread-bridge\/(?:server-worker|worker-main))/;
+  const unchecked = /(?<!loadChunk\(\s*'[\w-]+',\s*\(\) =>\s*)\bimport\('/;
+  expect([...texts].flatMap(([path, text]) => (inApplication.test(path) && unchecked.test(text) ? path : []))).toEqual(
+    [],
+  );
+});

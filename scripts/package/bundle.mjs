@@ -1,6 +1,6 @@
 // Makes the `dist` of a published package: ES modules, the same as CommonJS, and modules for browsers. Other packages
 // are bundled, so an installation needs no other package and runs no script.
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { build, transform } from 'esbuild';
 import { readJson, root } from '../lib/root.mjs';
@@ -49,14 +49,14 @@ export async function bundle(description, folder, buildId, { hasMaps = false } =
     outdir: join(dist, 'esm'),
     format: 'esm',
     splitting: true,
-    define,
   };
   const results = await Promise.all([
     build({
       ...asModules,
       // `fs` and `crypto` stay imports, so that the stubs in an application's tests do not reach lockd.
-      plugins: [installedPackage, fewChunks, ownFiles(), importedBuiltins(/^node:(http|net)$/), ...forNode.plugins],
+      plugins: [installedPackage, fewChunks, importedBuiltins(/^node:(http|net)$/), ...forNode.plugins],
       entryPoints: { ...entries, ...description.modules, ...description.programs },
+      define: { ...define, LOCKD_HAS_CHUNKS: 'true' },
       chunkNames: `[name]-[hash]-${buildId}`,
     }),
     // Bundle each worker thread separately. It then loads a few files instead of dozens of shared chunks, which would
@@ -172,23 +172,6 @@ const fewChunks = {
     }));
   },
 };
-
-/**
- * Makes the application's thread check its files before it loads a chunk.
- */
-const ownFiles = () => ({
-  name: 'own-files',
-  setup({ onLoad, initialOptions }) {
-    const installation = join(root, 'packages/lockd/src/embed/thread-bridge/installation.ts');
-    onLoad({ filter: /[/\\]lockd[/\\]src[/\\]embed[/\\].*\.ts$/, namespace: 'file' }, ({ path }) => {
-      const text = readFileSync(path, 'utf8');
-      const checked = text.replaceAll(/\bimport\('([^']+\.ts)'\)/g, "loadChunk('$1', () => $&)");
-      const hasChunks = initialOptions.splitting === true && checked !== text;
-      const contents = hasChunks ? `${checked}import { loadChunk } from ${JSON.stringify(installation)};` : text;
-      return { contents, loader: 'ts' };
-    });
-  },
-});
 
 function lazily(entries) {
   const getters = Object.entries(entries).map(

@@ -2,12 +2,12 @@ import { warnOnce } from '@lockd/client/protocol';
 import { newPathProblem } from '../config/new-path.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
 import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
+import { loadChunk, loadOwnAddon } from '../storage/installation.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
 import { applicationClock } from '../support/clock.ts';
 import { adaptLogger } from '../support/log-adapter.ts';
 import { refuseJsdom } from './app-thread/test-runners.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './thread-bridge/embedded-node.ts';
-import { loadOwnAddon } from './thread-bridge/installation.ts';
 import { localTransport } from './thread-bridge/local-transport.ts';
 import { startNodeThread } from './thread-bridge/node-thread.ts';
 import { isDeniedByPermissionModel, permissionModelError } from './thread-bridge/permission-model.ts';
@@ -55,7 +55,7 @@ async function startInCallersThread(
 ): Promise<EmbeddedNode> {
   await loadOwnAddon();
   // The node is imported only now, because most processes run none in this thread.
-  const { LockNode } = await import('../node/lock-node.ts');
+  const { LockNode } = await loadChunk('lock-node', () => import('../node/lock-node.ts'));
   const node = await LockNode.start(configuration, { log, onFatal, isEmbedded: true, clock: applicationClock });
   const { name, clientUrl, peerAddress } = node;
   let isStopping = false;

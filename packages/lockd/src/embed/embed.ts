@@ -4,6 +4,7 @@ import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import { type EmbedHooks, keptContext, MAY_MOVE, OUTER_CALL } from '@lockd/client/node';
 import { warnOnce } from '@lockd/client/protocol';
 import { ConfigurationError } from '../config/config.ts';
+import { loadChunk } from '../storage/installation.ts';
 import { type Life, openLife } from '../storage/life.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
@@ -45,8 +46,10 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
     if (given.peers.type === 'this-machine') refuseOrchestrator(given);
     await checkTestEnvironment();
     const settings = { ...given, dataDir: await makeDirectory(await chooseDirectory(given), given) };
-    if (settings.peers.type === 'kubernetes')
-      (await import('./app-thread/several-machines/in-pod.ts')).noteSessionTtl(settings.dataDir, session.sessionTtl);
+    if (settings.peers.type === 'kubernetes') {
+      const { noteSessionTtl } = await loadChunk('in-pod', () => import('./app-thread/several-machines/in-pod.ts'));
+      noteSessionTtl(settings.dataDir, session.sessionTtl);
+    }
     reference = await referenceInstance(settings, () => startInstance(settings, session.prefix));
     life = releasesOnCrash ? await lifeFor(settings) : undefined;
     return await connectTo(reference, session, { log: settings.log, life, onClosed: stopLogging });
@@ -64,8 +67,8 @@ async function startInstance(settings: InstanceSettings, prefix: string | undefi
   if (peers.type === 'this-machine') return ThisMachine.start(settings, realClock, prefix);
   // Imported on demand, so that a short script with `peers: 'this-machine'` does not pay for loading it.
   const [{ Clustered }, { realMachine }] = await Promise.all([
-    import('./app-thread/several-machines/clustered.ts'),
-    import('./app-thread/several-machines/machine.ts'),
+    loadChunk('clustered', () => import('./app-thread/several-machines/clustered.ts')),
+    loadChunk('machine', () => import('./app-thread/several-machines/machine.ts')),
   ]);
   return Clustered.start(settings, peers, realMachine(settings));
 }
@@ -99,7 +102,7 @@ async function chooseDirectory(settings: InstanceSettings): Promise<string> {
   // In Kubernetes, never reuse an earlier directory, because it may be that of another pod.
   if (settings.isDataDirGiven || settings.peers.type === 'kubernetes') return settings.dataDir;
   if (settings.peers.type !== 'this-machine') {
-    const { adoptDirectory } = await import('./app-thread/several-machines/adoption.ts');
+    const { adoptDirectory } = await loadChunk('adoption', () => import('./app-thread/several-machines/adoption.ts'));
     await adoptDirectory(settings, realClock);
     return settings.dataDir;
   }

@@ -1,7 +1,7 @@
 import { warn } from '@lockd/client/protocol';
+import { installationError } from '../../storage/installation.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
 import { type Clock, keptAlive, sleep } from '../../support/clock.ts';
-import { installationError } from '../thread-bridge/installation.ts';
 import type { StartMarker } from './start-marker.ts';
 
 /** Interval at which a waiting process reads the marker. */

@@ -5,6 +5,7 @@ import { networkInterfaces } from 'node:os';
 import { addressesOf } from '@lockd/client/node';
 import { formatHostPort, type HostPort, isLoopback, isWildcard } from '../../config/addresses.ts';
 import { ConfigurationError } from '../../config/config.ts';
+import { loadChunk } from '../../storage/installation.ts';
 import { type Clock, within } from '../../support/clock.ts';
 import { isListening } from '../../support/listening.ts';
 import { shellWord } from '../../support/shell-word.ts';
@@ -98,7 +99,7 @@ export async function resolvePeers(
   if (peers.type === 'list') return peers.addresses;
   if (peers.type === 'function') return peers.list();
   if (peers.type === 'kubernetes') {
-    const { podAddresses } = await import('../kubernetes/api-client.ts');
+    const { podAddresses } = await loadChunk('api-client', () => import('../kubernetes/api-client.ts'));
     return (await podAddresses(peers.selector)).map((host) => ({ host, port }));
   }
   return (await resolver.addressesOf(peers.name)).map((host) => ({ host, port }));

@@ -2,10 +2,10 @@ import { checkConfiguration, DEFAULTS, type NodeConfiguration } from '../../conf
 import type { LockNode } from '../../node/lock-node.ts';
 import { claimDataDirectory } from '../../storage/directory-claim.ts';
 import { releaseClaim } from '../../storage/host-claim.ts';
+import { loadOwnAddon } from '../../storage/installation.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
 import { atExit } from '../../support/at-exit.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './embedded-node.ts';
-import { loadOwnAddon } from './installation.ts';
 import { localTransport } from './local-transport.ts';
 import type { ThreadMode } from './messages.ts';
 import { ServerThread, STOP_MS } from './server-thread.ts';

@@ -1,11 +1,11 @@
 import { type MessagePort, type ResourceLimits, Worker } from 'node:worker_threads';
 import { thrownText, warn } from '@lockd/client/protocol';
 import { withoutPreloads } from '@lockd/raft/system';
+import { installationError } from '../../storage/installation.ts';
 import { NodeStartError, NodeStoppedError } from '../../storage/node-error.ts';
 import { realClock, within } from '../../support/clock.ts';
 import type { Logger } from '../../support/log.ts';
 import type { Discover } from '../discovery/prober.ts';
-import { installationError } from './installation.ts';
 import {
   CHECKED,
   type MessageFromServer,

@@ -5,6 +5,7 @@ import { mkdir, readdir, rename } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { warnOnce } from '@lockd/client/protocol';
 import { syncDirectory } from '@lockd/raft/system';
+import { loadChunk } from '../../../storage/installation.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
 import { type Clock, pause } from '../../../support/clock.ts';
 import { directoryName } from '../directory.ts';
@@ -113,6 +114,6 @@ function lockOf(dataDir: string): string {
 
 async function whileLocked(directory: string, work: () => Promise<void>): Promise<boolean> {
   // Imported on demand, because the module loads LevelDB, which most processes never need.
-  const { withDirectoryLock } = await import('../../../storage/directory-lock.ts');
+  const { withDirectoryLock } = await loadChunk('directory-lock', () => import('../../../storage/directory-lock.ts'));
   return withDirectoryLock(directory, work);
 }

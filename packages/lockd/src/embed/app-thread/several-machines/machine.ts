@@ -4,13 +4,13 @@ import { type Connection, type ConnectionHandler, type Transport, webSocketTrans
 import { DIRECT, directSocket, secretTls, withSecureContext } from '@lockd/client/node';
 import { type WarningCode, warn } from '@lockd/client/protocol';
 import type { HostPort } from '../../../config/addresses.ts';
+import { loadOwnAddon } from '../../../storage/installation.ts';
 import { type Clock, keptAlive, realClock } from '../../../support/clock.ts';
 import type { Dialer } from '../../discovery/control-connection.ts';
 import { dialControl } from '../../discovery/dial.ts';
 import { readDirectoryId } from '../../discovery/directory-id.ts';
 import { type Resolver, realResolver } from '../../discovery/locate.ts';
 import type { Registration, Report } from '../../discovery/protocol.ts';
-import { loadOwnAddon } from '../../thread-bridge/installation.ts';
 import { openPort } from '../../thread-bridge/local-transport.ts';
 import { ServerThread, type ServerThreadOptions } from '../../thread-bridge/server-thread.ts';
 import type { InstanceConfiguration } from '../../worker-thread/member/instance-server.ts';

@@ -6,10 +6,11 @@ import { readdirSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { loadLevelDb } from '@lockd/raft/system';
-import { NodeStartError } from '../../storage/node-error.ts';
+import { NodeStartError } from './node-error.ts';
 
-/** Defined by the bundler. */
+/** The bundler defines these for the application's thread. The CommonJS bundle has no chunks. */
 declare const LOCKD_BUILD: string | undefined;
+declare const LOCKD_HAS_CHUNKS: true | undefined;
 
 /** The files that this process may load later, by folder. Empty outside the package, as in an application's bundle. */
 const installed = listInstalled();
@@ -46,11 +47,11 @@ export async function loadOwnAddon(): Promise<void> {
 
 /**
  * Imports a chunk only if all files are there, because Node.js remembers a failed import until the process exits.
- *
- * @public The bundler wraps each `import()` of `embed` and `createNode` in this call.
+ * Each `import()` that `embed` and `createNode` run in the application's thread needs this call.
  */
 export async function loadChunk<Module>(name: string, load: () => Promise<Module>): Promise<Module> {
-  const error = loadedChunks.has(name) ? undefined : installationError();
+  if (typeof LOCKD_HAS_CHUNKS === 'undefined' || loadedChunks.has(name)) return load();
+  const error = installationError();
   if (error !== undefined) throw error;
   const loaded = await load();
   loadedChunks.add(name);
