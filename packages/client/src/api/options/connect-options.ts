@@ -223,12 +223,14 @@ export interface ConnectOptions {
    * Replaces the clock, for tests and simulation.
    *
    * @defaultValue the system clock
+   * @internal
    */
   readonly clock?: Clock | undefined;
   /**
    * Replaces the source of randomness, for tests and simulation.
    *
    * @defaultValue Web Crypto
+   * @internal
    */
   readonly random?: Random | undefined;
 }
