@@ -59,7 +59,7 @@ const areas: readonly Area[] = [
   {
     path: 'packages/lockd/src/lock-table/',
     workspace: ['@lockd/raft', '@lockd/client/protocol'],
-    external: ['msgpackr'],
+    external: ['msgpackr', 'node:zlib'],
     boundary: 'packages/lockd/src/lock-table/',
     onlyNamesFrom: { specifier: '@lockd/raft', files: raftVocabulary },
   },

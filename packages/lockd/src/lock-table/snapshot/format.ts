@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib';
 import { readMsgpack } from '@lockd/client/protocol';
 import { Packr } from 'msgpackr';
 import { STORED_RULES } from '../commands/command.ts';
@@ -44,25 +45,4 @@ export function weightOf(value: unknown): number {
   let weight = 4;
   for (const item of value) weight += weightOf(item);
   return weight;
-}
-
-const CRC_TABLE = crcTable();
-
-function crcTable(): Int32Array {
-  const table = new Int32Array(256);
-  for (let byte = 0; byte < 256; byte++) {
-    let value = byte;
-    for (let bit = 0; bit < 8; bit++) value = (value & 1) === 1 ? (value >>> 1) ^ 0xedb88320 : value >>> 1;
-    table[byte] = value;
-  }
-  return table;
-}
-
-/** CRC-32 as in zlib. */
-export function crc32(bytes: Uint8Array): number {
-  let value = -1;
-  for (let position = 0; position < bytes.length; position++) {
-    value = (value >>> 8) ^ (CRC_TABLE[(value ^ (bytes[position] as number)) & 0xff] as number);
-  }
-  return ~value >>> 0;
 }
