@@ -1,2 +1,4 @@
 /** `@lockd/client/internal`: what only the `lockd` package needs. This entry point is not published, so it may change. */
+
+export { tlsFailureOf } from './protocol/endpoints.ts';
 export { notifyOfWarning, onWarning } from './protocol/warn.ts';

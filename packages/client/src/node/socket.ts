@@ -167,8 +167,7 @@ function rotatedLookUp(positionAmong: (count: number) => number): LookupFunction
 }
 
 function reasonOf(error: NodeJS.ErrnoException, endpoint: string, tls: TlsOptions | undefined): string {
-  const problem = tlsProblem(error.message, endpoint, tls);
-  return problem ?? (error.message === '' ? (error.code ?? error.name) : error.message);
+  return tlsProblem(error, endpoint, tls) ?? (error.message === '' ? (error.code ?? error.name) : error.message);
 }
 
 function tidyTls(tls: TlsOptions): ClientOptions {

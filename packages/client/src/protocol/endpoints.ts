@@ -33,21 +33,40 @@ export function addressFailure(error: unknown, endpoint: string): string {
  */
 export const SECRET_SERVER_NAME = 'lockd.invalid';
 
-/**
- * Explains TLS errors: only one side uses TLS, or the CA is unknown. Returns undefined for any other error. `tls` has
- * the options of the connection.
- */
-export function tlsProblem(message: string, endpoint: string, tls?: object): string | undefined {
+type SocketError = { readonly code?: string | undefined; readonly message: string };
+/** `hang-up` is a `reset` before the HTTP response, which a plaintext connection also gets from a TLS port. */
+type TlsFailure = 'not-tls' | 'reset' | 'hang-up' | 'unknown-ca' | 'certificate' | 'alert';
+
+/** Each pattern matches both codes, such as `DEPTH_ZERO_SELF_SIGNED_CERT`, and the corresponding messages. */
+const TLS_FAILURES: readonly (readonly [TlsFailure, RegExp])[] = [
+  ['not-tls', /wrong.version.number|packet.length.too.long/i],
+  ['reset', /ECONNRESET|EPIPE|socket hang up/],
+  ['unknown-ca', /self.signed.cert|unable.to.(?:get|verify)|UnknownIssuer/i],
+  ['certificate', /cert|signature|issuer|unknown.ca|invalid.(?:ca|purpose)/i],
+  ['alert', /alert/i],
+];
+
+/** Classifies a failed handshake by its code, or else by its message: `EPROTO` covers many errors of OpenSSL. */
+export function tlsFailureOf({ code = '', message }: SocketError): TlsFailure | undefined {
+  const failureIn = (text: string) => TLS_FAILURES.find(([, pattern]) => pattern.test(text))?.[0];
+  const failure = failureIn(code) ?? failureIn(message);
+  return failure === 'reset' && message === 'socket hang up' ? 'hang-up' : failure;
+}
+
+/** Explains that only one side uses TLS, or that the CA is unknown. `tls` has the options of the connection. */
+export function tlsProblem(given: SocketError | string, endpoint: string, tls?: object): string | undefined {
+  const error = typeof given === 'string' ? { message: given } : given;
+  const failure = tlsFailureOf(error);
   const hasSecret = tls !== undefined && 'servername' in tls && tls.servername === SECRET_SERVER_NAME;
-  if (/wrong version number|packet length too long/i.test(message))
+  if (failure === 'not-tls')
     return hasSecret
       ? 'the server does not use TLS, so it cannot be using a cluster secret'
       : 'the server does not use TLS: try ws://';
-  if (/self.signed certificate|unable to (?:get|verify)|UnknownIssuer/i.test(message))
+  if (failure === 'unknown-ca')
     return hasSecret
       ? "the node has another secret, or none: the secrets configured here must include the node's first secret (the first in its list, if it has several)"
-      : `${message}: give the CA certificate that signed the node certificates (\`tls.ca\`, --tls-ca), or the cluster's secret`;
-  if (message === 'socket hang up' && endpoint.startsWith('ws://'))
+      : `${error.message}: give the CA certificate that signed the node certificates (\`tls.ca\`, --tls-ca), or the cluster's secret`;
+  if (failure === 'hang-up' && endpoint.startsWith('ws://'))
     return 'the connection was closed without a response: if the server uses TLS or a secret, try wss://';
   return undefined;
 }

@@ -1,5 +1,6 @@
 /** Opens the two ports of a node or of an embedded instance, and checks who connects to them. */
 import { networkInterfaces } from 'node:os';
+import { tlsFailureOf } from '@lockd/client/internal';
 import type { SecretTls } from '@lockd/client/node';
 import { codecFor, LIMITS } from '@lockd/client/protocol';
 import { formatHostPort, type HostPort, isLoopback } from '../config/addresses.ts';
@@ -33,15 +34,14 @@ interface Listening {
   readonly clock: Clock;
 }
 
-/** Unlike these errors of OpenSSL, a hang-up, a reset or a timeout also follows a pause or a restart. */
-const CERTIFICATE_FAILURE = /cert|signature|issuer|unknown.ca|invalid.(?:ca|purpose)/i;
-
 /** Logs failed TLS handshakes, because the dialing node does not always receive the reason. */
 function tlsLog(log: Logger, hasSecret: boolean): (address: string, reason: string) => void {
   const peers = new PeerLog(log);
   const check = hasSecret ? 'it has the same secret' : '--peer-tls-ca signed its certificate';
   return (address, reason) => {
-    if (CERTIFICATE_FAILURE.test(reason))
+    // A reset or a timeout also follows a pause or a restart.
+    const failure = tlsFailureOf({ message: reason });
+    if (failure === 'unknown-ca' || failure === 'certificate')
       peers.logOnce(address, 'warn', `TLS handshake with a peer failed: check that ${check}`, { reason });
     else peers.logOnce(address, 'info', 'TLS handshake with a peer did not finish', { reason });
   };

@@ -1,5 +1,6 @@
 import { lookup } from 'node:dns';
 import type { LookupFunction } from 'node:net';
+import { tlsFailureOf } from '@lockd/client/internal';
 import { directSocket, directWebSocket, type SecretTls } from '@lockd/client/node';
 import { oneAtATime, tlsProblem } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
@@ -8,6 +9,7 @@ import type { Pem } from '../security/certificates.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { PEER_LIMITS } from './limits.ts';
 
+const ALL_OR_NONE = 'start all nodes with --peer-tls-cert, or none';
 const systemLookup: LookupFunction = lookup;
 export const queuedLookup: LookupFunction = oneAtATime(systemLookup);
 
@@ -32,15 +34,9 @@ export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
     // a pass over every byte.
     generateMask: (mask: Buffer) => mask.fill(0),
   };
-  const socket = directWebSocket(url, () => new WebSocket(url, options));
-  socket.on('error', (error) => {
-    const hasSecret = pem !== undefined && 'servername' in pem;
-    const secretProblem = hasSecret ? tlsProblem(error.message, '', pem) : undefined;
-    if (secretProblem !== undefined) error.message = secretProblem;
-    else if (pem === undefined) explainMissingTls(error);
-    else if (!hasSecret) explainTlsError(error);
+  return directWebSocket(url, () => new WebSocket(url, options)).on('error', (error) => {
+    error.message = explanationOf(error, pem) ?? error.message;
   });
-  return socket;
 }
 
 /**
@@ -59,25 +55,18 @@ export function speaksTls(address: string): Promise<boolean> {
     };
     socket.setTimeout(PEER_LIMITS.handshakeTimeoutMs, () => end(false));
     socket.on('secureConnect', () => end(true));
-    socket.on('error', (error) => end(/alert/i.test(error.message)));
+    socket.on('error', (error) => end(tlsFailureOf(error) === 'alert' || tlsFailureOf(error) === 'certificate'));
     socket.on('close', () => end(false));
   });
 }
 
-/**
- * Adds a hint to errors that may come from TLS. With TLS 1.3, a certificate is refused after the handshake, and often
- * this node only sees that the connection has ended.
- */
-function explainTlsError(error: NodeJS.ErrnoException): void {
-  if (/wrong version number|packet length too long/i.test(error.message))
-    error.message = 'that node does not use TLS for peers: start all nodes with --peer-tls-cert, or none';
-  if (error.code === 'ECONNRESET' || error.code === 'EPIPE')
-    error.message += ' (that node may have stopped or paused, or may not accept the certificate of this one)';
-}
-
-/** Adds a hint to "socket hang up", which is the error that a plaintext connection gets from a TLS port. */
-function explainMissingTls(error: NodeJS.ErrnoException): void {
-  if (error.message === 'socket hang up')
-    error.message +=
-      ' (that node may have stopped or paused. If it uses TLS for peers, start all nodes with --peer-tls-cert, or none)';
+function explanationOf(error: Error, pem: Pem | SecretTls | undefined): string | undefined {
+  if (pem !== undefined && 'servername' in pem) return tlsProblem(error, '', pem);
+  const failure = tlsFailureOf(error);
+  if (pem === undefined && failure === 'hang-up')
+    return `${error.message} (that node may have stopped or paused. If it uses TLS for peers, ${ALL_OR_NONE})`;
+  // With TLS 1.3, a certificate is refused after the handshake, and often this node only sees the connection end.
+  if (pem !== undefined && (failure === 'hang-up' || failure === 'reset'))
+    return `${error.message} (that node may have stopped or paused, or may not accept the certificate of this one)`;
+  return failure === 'not-tls' ? `that node does not use TLS for peers: ${ALL_OR_NONE}` : undefined;
 }

@@ -132,7 +132,7 @@ function dialNode(url: string, { tls, agent, headers = {}, isDirect = false }: A
 
 function failureOf({ code, message }: NodeJS.ErrnoException, url: string, tls: Access['tls']): RequestFailure {
   if (code === 'ENOTFOUND') return new RequestFailure('no such host');
-  const problem = tlsProblem(message, url, tls);
+  const problem = tlsProblem({ code, message }, url, tls);
   const [isReset, mayBeNode] = [code === 'ECONNRESET', problem !== undefined];
   const details = { isReset, mayBeNode, mayNeedTls: isReset && mayBeNode };
   return new RequestFailure(problem ?? (message === '' ? (code ?? 'cannot connect') : message), details);

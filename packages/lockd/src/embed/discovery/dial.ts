@@ -1,3 +1,4 @@
+import { tlsFailureOf } from '@lockd/client/internal';
 import { directWebSocket, type SecretTls } from '@lockd/client/node';
 import { tlsProblem } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
@@ -13,8 +14,8 @@ export function dialControl(client: string, tls: SecretTls): WebSocket {
   return directWebSocket(client, () => new WebSocket(client, SUBPROTOCOL_CONTROL, options)).on('error', (error) => {
     const problem = /subprotocol/.test(error.message)
       ? 'it is a standalone node, not an embedded instance'
-      : tlsProblem(error.message, client, tls);
-    const code = /certificate|issuer/i.test(error.message) ? OTHER_SECRET : HANDSHAKE_FAILED;
+      : tlsProblem(error, client, tls);
+    const code = tlsFailureOf(error) === 'unknown-ca' ? OTHER_SECRET : HANDSHAKE_FAILED;
     if (problem !== undefined) Object.assign(error, { message: problem, code });
   });
 }

@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest';
+import { tlsFailureOf, tlsProblem } from '../../src/protocol/endpoints.ts';
+
+test.each([
+  ['ERR_SSL_WRONG_VERSION_NUMBER', 'SSL routines:ssl3_get_record:wrong version number', 'not-tls'],
+  ['ERR_SSL_PACKET_LENGTH_TOO_LONG', 'packet length too long', 'not-tls'],
+  ['DEPTH_ZERO_SELF_SIGNED_CERT', 'self-signed certificate', 'unknown-ca'],
+  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', 'unable to verify the first certificate', 'unknown-ca'],
+  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', 'invalid peer certificate: UnknownIssuer', 'unknown-ca'],
+  ['CERT_HAS_EXPIRED', 'certificate has expired', 'certificate'],
+  ['ERR_SSL_TLSV1_ALERT_UNKNOWN_CA', 'tlsv1 alert unknown ca', 'certificate'],
+  ['ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE', 'sslv3 alert handshake failure', 'alert'],
+  ['ECONNRESET', 'read ECONNRESET', 'reset'],
+  ['ECONNREFUSED', 'connect ECONNREFUSED 127.0.0.1:1', undefined],
+])('the code %s and the message "%s" each mean %s', (code, message, failure) => {
+  expect(tlsFailureOf({ code, message: 'reworded' })).toBe(failure);
+  expect(tlsFailureOf({ code: 'EPROTO', message })).toBe(failure);
+});
+
+test('a code wins over a hint that was added to the message', () => {
+  expect(tlsFailureOf({ code: 'EPIPE', message: 'it may not accept the certificate' })).toBe('reset');
+});
+
+test('tlsProblem accepts an error, or only its message', () => {
+  for (const given of ['socket hang up', { code: 'ECONNRESET', message: 'socket hang up' }])
+    expect(tlsProblem(given, 'ws://a')).toContain('try wss://');
+});
