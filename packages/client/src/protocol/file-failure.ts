@@ -4,7 +4,8 @@
  */
 export function fileFailure(path: string, error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
-  const isMissing = /^(?:ENOENT|ENAMETOOLONG|ENOTDIR)\b/.test(message) || path.includes('\0');
+  const { code = message } = Object(error) as { readonly code?: string };
+  const isMissing = /^(?:ENOENT|ENAMETOOLONG|ENOTDIR)\b/.test(code) || path.includes('\0');
   const isContent = /^\s*\{|-----BEGIN|\n.|^[^/\\.]{16,}$/s.test(path);
   return isMissing && isContent
     ? 'there is no such file. If the value is the content itself, save it in a file, and give the path of that file'

@@ -1,3 +1,4 @@
+import { tlsFailureOf } from '@lockd/client/internal';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { PEER_PROTOCOL_VERSION, type PeerHello } from '../peers/handshake.ts';
 import { type InquiryResult, inquire } from '../peers/inquiry.ts';
@@ -24,9 +25,6 @@ interface Network {
   readonly clock: Clock;
 }
 
-/** Errors that a plaintext connection gets from a TLS port, but also from a proxy in front of a dead node. */
-const DROPPED = /socket hang up|ECONNRESET|EPIPE/;
-
 /**
  * Resolves to the peer addresses at which a node may be running with data. A node that reports an empty data directory
  * is left out. Never rejects, and takes at most twice `PEER_LIMITS.handshakeTimeoutMs`.
@@ -43,7 +41,10 @@ export async function livingPeers(members: readonly NamedAddress[], network: Net
       return result.hello.identity.clusterId === undefined
         ? []
         : [{ name: result.hello.name, address, isCertain: true }];
-    const isThere = result.type === 'connected' || (DROPPED.test(result.reason) && (await network.speaksTls(address)));
+    const failure = result.type === 'failed' && tlsFailureOf({ code: result.code, message: result.reason });
+    // A TLS port drops a plaintext connection, but so does a proxy in front of a dead node.
+    const isDropped = failure === 'hang-up' || failure === 'reset';
+    const isThere = result.type === 'connected' || (isDropped && (await network.speaksTls(address)));
     return isThere ? [{ name, address, isCertain: false }] : [];
   });
   return (await Promise.all(results)).flat();

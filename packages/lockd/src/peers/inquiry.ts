@@ -13,7 +13,7 @@ export type InquiryResult =
   | { readonly type: 'hello'; readonly hello: PeerHello }
   /** The WebSocket opened, but the node sent no handshake: it refused the request, is stopping, or is frozen. */
   | { readonly type: 'connected' }
-  | { readonly type: 'failed'; readonly reason: string };
+  | { readonly type: 'failed'; readonly reason: string; readonly code?: string | undefined };
 
 /**
  * Fetches the handshake of the node at a peer address, on a separate connection. Calls `done` once, asynchronously,
@@ -44,7 +44,7 @@ export function inquire(
     onFrame: () => {},
     onRefused: () => {},
     onSent: () => {},
-    onEnd: () => done(result ?? { type: 'failed', reason: link.failure ?? 'no answer' }),
+    onEnd: () => done(result ?? { type: 'failed', reason: link.failure ?? 'no answer', code: link.failureCode }),
   });
   return { cancel: () => link.cut() };
 }

@@ -30,6 +30,7 @@ export class PeerLink {
   hasReceivedGoodbye = false;
   /** Why the handshake never completed, for example because there was no answer or the other end is not a node. */
   failure: string | undefined;
+  failureCode: string | undefined;
   /** Whether "connected to a peer" was logged for this connection. Only then is its closing logged too. */
   isAnnounced = false;
   lastReceivedMs: number;
@@ -63,6 +64,7 @@ export class PeerLink {
     // Only record the error. The socket always emits 'close' afterwards, which ends the connection.
     socket.on('error', (error) => {
       this.failure = error.message;
+      this.failureCode = (error as NodeJS.ErrnoException).code;
     });
     socket.on('close', () => {
       if (this.state === 'handshake') this.failure ??= 'closed before the handshake: is the address a peer port?';

@@ -23,3 +23,9 @@ export class NodeStoppedError extends Error {
     super(`the node ${node} has stopped`);
   }
 }
+
+/** Returns an error and its causes, outermost first. `limit` ends a cycle. */
+export function withCauses(error: unknown, limit = 8): NodeJS.ErrnoException[] {
+  if (typeof error !== 'object' || error === null || limit === 0) return [];
+  return [error as Error, ...withCauses((error as Error).cause, limit - 1)];
+}

@@ -73,8 +73,8 @@ export type MessageFromServer =
       readonly code: StartErrorCode;
       readonly message: string;
       readonly cause: unknown;
-      /** The `code` of `cause`, which is lost when an error is copied to another thread. */
-      readonly causeCode: string | undefined;
+      /** The `code` of `cause` and of each of its causes, which is lost when an error is copied to another thread. */
+      readonly causeCodes: readonly (string | undefined)[];
     }
   | { readonly type: 'discover' }
   | { readonly type: 'log'; readonly level: LogLevel; readonly message: string; readonly fields: LogFields | undefined }

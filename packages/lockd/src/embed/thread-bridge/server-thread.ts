@@ -2,7 +2,7 @@ import { type MessagePort, type ResourceLimits, Worker } from 'node:worker_threa
 import { thrownText, warn } from '@lockd/client/protocol';
 import { withoutPreloads } from '@lockd/raft/system';
 import { installationError } from '../../storage/installation.ts';
-import { NodeStartError, NodeStoppedError } from '../../storage/node-error.ts';
+import { NodeStartError, NodeStoppedError, withCauses } from '../../storage/node-error.ts';
 import { realClock, within } from '../../support/clock.ts';
 import type { Logger } from '../../support/log.ts';
 import type { Discover } from '../discovery/prober.ts';
@@ -168,7 +168,8 @@ export class ServerThread<Type extends keyof Servers> {
         this.#takeCall(message.id)?.reject(message.error);
         break;
       case 'refused':
-        if (message.causeCode !== undefined) Object.assign(message.cause as object, { code: message.causeCode });
+        for (const [depth, cause] of withCauses(message.cause).entries())
+          if (message.causeCodes[depth] !== undefined) cause.code = message.causeCodes[depth];
         this.#terminate(new NodeStartError(message.code, message.message, message.cause));
         break;
       case 'discover':

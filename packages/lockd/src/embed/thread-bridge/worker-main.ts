@@ -9,7 +9,7 @@ import { assertNever, invariant } from '@lockd/raft';
 import type { CrashProbe } from '../../leases/crash-watch.ts';
 import { heartbeatFile, type Silence, startHeartbeat } from '../../storage/heartbeat.ts';
 import { createCrashProbe, lifeSystem } from '../../storage/life.ts';
-import { NodeStartError } from '../../storage/node-error.ts';
+import { NodeStartError, withCauses } from '../../storage/node-error.ts';
 import { keptAlive, realClock } from '../../support/clock.ts';
 import { type Logger, loggerOf, silentLogger } from '../../support/log.ts';
 import {
@@ -168,5 +168,5 @@ try {
   // Any other error is a bug, and ends the thread.
   if (!(error instanceof NodeStartError)) throw error;
   const { code, message, cause } = error;
-  post({ type: 'refused', code, message, cause, causeCode: (cause as NodeJS.ErrnoException | undefined)?.code });
+  post({ type: 'refused', code, message, cause, causeCodes: withCauses(cause).map((each) => each.code) });
 }

@@ -139,9 +139,18 @@ test('a failed start keeps its cause, and frees the data directory for the next 
   fakeWorker((worker) => worker.crash());
   await expect(startNodeThread(node, {})).rejects.toThrow('crashed: out of memory');
   fakeWorker((worker) =>
-    worker.send({ type: 'refused', code: 'listen', message: 'no', cause: {}, causeCode: 'EADDRINUSE' }),
+    worker.send({
+      type: 'refused',
+      code: 'listen',
+      message: 'no',
+      cause: { cause: {} },
+      causeCodes: ['EADDRINUSE', 'INNER'],
+    }),
   );
-  await expect(startNodeThread(node, {})).rejects.toMatchObject({ code: 'listen', cause: { code: 'EADDRINUSE' } });
+  await expect(startNodeThread(node, {})).rejects.toMatchObject({
+    code: 'listen',
+    cause: { code: 'EADDRINUSE', cause: { code: 'INNER' } },
+  });
 });
 
 test.each([

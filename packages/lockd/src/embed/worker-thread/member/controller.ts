@@ -88,7 +88,7 @@ export interface Platform {
   /** Whether the instance must leave, even if its processes stay. The platform calls `updateLeaving` after a change. */
   readonly isLeaving: boolean;
   /** Returns the instance's status report with the platform's state, reason and warnings added. */
-  amend(report: Report): Report;
+  amend(report: Report, advisesInit?: boolean): Report;
   /** Whether to use another instance's report. False if an unrelated instance has taken over the address. */
   accepts(report: Report): boolean;
 }
@@ -370,11 +370,6 @@ export class Controller {
   }
 
   report(): Report {
-    const report = this.#ownReport();
-    return this.#environment.platform?.amend(report) ?? report;
-  }
-
-  #ownReport(): Report {
     const { client, clusterLevel = LATEST_LEVEL, store, initCommand, hasFixedPeers } = this.#environment;
     const { record, outage, remembered, diskShortage } = this.#member;
     const view = this.#view();
@@ -386,7 +381,7 @@ export class Controller {
     const leader = view.leaderUrl ?? fresh?.leader ?? null;
     const outageMs = leader === null ? leaderlessMs(state, view) : 0;
     const [calledBy] = callersOf(state, view);
-    const diagnosis = diagnose({
+    const { advisesInit, ...diagnosis } = diagnose({
       ...discovery,
       calledBy,
       listedMs: hasFixedPeers === true ? discovery.noClusterMs : discovery.listedMs,
@@ -435,7 +430,8 @@ export class Controller {
       log: this.#member.logReport() ?? null,
     };
     const conflicts = [...forkWarnings(report, discovery), ...addressWarnings(report, discovery.reports)];
-    return { ...report, warnings: [...conflicts, ...report.warnings] };
+    const own = { ...report, warnings: [...conflicts, ...report.warnings] };
+    return this.#environment.platform?.amend(own, advisesInit) ?? own;
   }
 
   /** Returns the status for `lockd status`, with or without a node. */

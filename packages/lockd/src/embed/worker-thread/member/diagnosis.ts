@@ -69,10 +69,13 @@ export interface Situation {
   readonly initCommand: string;
 }
 
+/** `advisesInit` is set if the reason recommends creating the first cluster with `lockd init`. */
+type Diagnosis = Pick<Report, 'state' | 'reason'> & { readonly advisesInit?: true };
+
 /** Returns the state of an instance, and unless it is ready, the cause and the remedy. */
-export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'> {
+export function diagnose(situation: Situation): Diagnosis {
   const { phase, joinStatus, result, storeFailure, diskShortage, portProblem, nodeProblem, askFailure } = situation;
-  const pending = (reason: string): Pick<Report, 'state' | 'reason'> => ({ state: 'pending', reason });
+  const pending = (reason: string): Diagnosis => ({ state: 'pending', reason });
   if (phase === 'leaving' || phase === 'stopped') return pending('this instance is shutting down');
   if (joinStatus !== undefined && phase === 'left') return { state: 'ready', reason: null };
   if (joinStatus !== undefined && diskShortage !== undefined)
@@ -120,10 +123,11 @@ export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'>
   }
 }
 
-function diagnoseNoCluster({ noClusterMs, listedMs, initCommand }: Situation): Pick<Report, 'state' | 'reason'> {
+function diagnoseNoCluster({ noClusterMs, listedMs, initCommand }: Situation): Diagnosis {
   const reason = `no cluster exists yet. When all instances are running, create it once with: ${initCommand}`;
-  if (listedMs >= UNINITIALIZED_AFTER_MS || noClusterMs >= UNLISTED_AFTER_MS) return { state: 'uninitialized', reason };
-  if (listedMs > 0 || noClusterMs === 0) return { state: 'pending', reason };
+  if (listedMs >= UNINITIALIZED_AFTER_MS || noClusterMs >= UNLISTED_AFTER_MS)
+    return { state: 'uninitialized', reason, advisesInit: true };
+  if (listedMs > 0 || noClusterMs === 0) return { state: 'pending', reason, advisesInit: true };
   return {
     state: 'pending',
     reason: `no cluster was found, but discovery does not list this instance, so its answer may be out of date. After ${UNLISTED_AFTER_MS / 1000} s, this instance reports that no cluster exists. Check that \`peers\` includes instances that are not ready`,

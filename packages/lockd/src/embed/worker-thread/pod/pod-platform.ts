@@ -180,7 +180,7 @@ class PodPlatform implements Platform {
     return !isOfOtherNamespace(report, this.#pod.identity);
   }
 
-  amend(report: Report): Report {
+  amend(report: Report, advisesInit = false): Report {
     const { identity, sessionTtlMs } = this.#pod;
     const { namespace, uid, selector } = identity;
     const { cluster, leader } = report;
@@ -189,7 +189,7 @@ class PodPlatform implements Platform {
     return {
       ...report,
       state: this.#stateOf(report),
-      reason: isLeaderless ? this.#reasonWithoutLeader(report) : report.reason,
+      reason: isLeaderless ? this.#reasonWithoutLeader(report, advisesInit) : report.reason,
       warnings: [
         ...report.warnings,
         ...this.#warnings.lossesOf(cluster),
@@ -233,13 +233,12 @@ class PodPlatform implements Platform {
     return this.#outsiders?.length === 0 ? 'uninitialized' : 'pending';
   }
 
-  #reasonWithoutLeader({ cluster, reason, isLeaving }: Report): string | null {
+  #reasonWithoutLeader({ cluster, reason, isLeaving }: Report, advisesInit: boolean): string | null {
     if (this.#reasonToLeave === DELETED) return `this instance has stopped, because ${DELETED}`;
     if (isLeaving === true) return reason;
     // Until the pods have been checked, report the reason that applies outside Kubernetes. Replace that reason if it
     // recommends `lockd init`, because pods create their cluster automatically.
-    const isAdviceWrong = cluster === null && reason?.endsWith(this.#initCommand) === true;
-    return this.#finding?.reason ?? (isAdviceWrong ? `no cluster exists yet: ${CREATING}` : reason);
+    return this.#finding?.reason ?? (advisesInit && cluster === null ? `no cluster exists yet: ${CREATING}` : reason);
   }
 
   async #leaveWithPod(instance: Instance): Promise<void> {
