@@ -1,4 +1,5 @@
 /** `@lockd/client/internal`: what only the `lockd` package needs. This entry point is not published, so it may change. */
 
 export { tlsFailureOf } from './protocol/endpoints.ts';
+export { meantName, synonymOf } from './protocol/meant-name.ts';
 export { notifyOfWarning, onWarning } from './protocol/warn.ts';

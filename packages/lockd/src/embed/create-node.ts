@@ -1,3 +1,4 @@
+import { meantName } from '@lockd/client/internal';
 import { warnOnce } from '@lockd/client/protocol';
 import { newPathProblem } from '../config/new-path.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
@@ -90,13 +91,9 @@ function warnOfMistakes(configuration: NodeConfiguration, { thread }: EmbeddingO
   if (problem !== undefined) warnOnce('LOCKD_DATA_DIR_PATH', `\`dataDir\` ${problem}`);
   for (const given of Object.keys(configuration ?? {})) {
     if (Object.hasOwn(NODE_SETTINGS, given)) continue;
-    const isNear = (setting: string): boolean => setting.toLowerCase().startsWith(given.toLowerCase());
-    const meant = Object.keys(NODE_SETTINGS).find(isNear);
-    const hint = Object.hasOwn(OPTIONS, given)
-      ? ': pass it in the second argument'
-      : meant === undefined
-        ? ''
-        : `: did you mean \`${meant}\`?`;
+    const meant = meantName(given, Object.keys(NODE_SETTINGS), (typed, known) => known.startsWith(typed));
+    const suggestion = meant === undefined ? '' : `: did you mean \`${meant}\`?`;
+    const hint = Object.hasOwn(OPTIONS, given) ? ': pass it in the second argument' : suggestion;
     warnOnce('LOCKD_IGNORED_OPTION', `\`createNode\` has no setting \`${given}\`${hint}`);
   }
 }

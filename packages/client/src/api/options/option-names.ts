@@ -2,6 +2,7 @@
 
 import { invalid } from '../../errors/errors.ts';
 import { durationMs, warnOnce } from '../../protocol/index.ts';
+import { isTypo, meantName, synonymOf } from '../../protocol/meant-name.ts';
 import type { Clock } from '../../time/clock.ts';
 import { shown } from './checks.ts';
 
@@ -51,6 +52,7 @@ const MEANT: readonly (readonly [typed: RegExp, meant: readonly string[]])[] = [
   [/^lazy\w*$/, ['background']],
   [/^(grace\w*)$/, ['drain']],
 ];
+const SYNONYMS = MEANT.flatMap(([pattern, meant]) => meant.map((name) => synonymOf(name, pattern)));
 
 /**
  * Throws for unknown options if `isStrict`, and otherwise only warns once for each, so that existing programs keep
@@ -91,22 +93,6 @@ function isPlain(given: object): boolean {
 }
 
 function suggestion(typed: string, known: readonly string[]): string {
-  const name = typed.toLowerCase().replace(/[-_]/g, '');
-  const meant =
-    known.find((each) => isNearly(name, each.toLowerCase())) ??
-    MEANT.find(([names, each]) => names.test(name) && each.some((one) => known.includes(one)))?.[1].find((one) =>
-      known.includes(one),
-    );
+  const meant = meantName(typed, known, isTypo, ...SYNONYMS);
   return meant === undefined ? `: the options are ${known.join(', ')}` : `: did you mean \`${meant}\`?`;
-}
-
-/** Whether two names differ only by one inserted, deleted or replaced letter, or by one transposition. */
-function isNearly(typed: string, name: string): boolean {
-  if (typed === name) return true;
-  let start = 0;
-  while (start < name.length && typed[start] === name[start]) start++;
-  const [rest, meant] = [typed.slice(start), name.slice(start)];
-  const isSwapped = rest[0] === meant[1] && rest[1] === meant[0] && rest.slice(2) === meant.slice(2);
-  const isOneOff = rest.slice(1) === meant || rest === meant.slice(1) || rest.slice(1) === meant.slice(1);
-  return name.length > 3 && (isSwapped || isOneOff);
 }

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { meantName } from '@lockd/client/internal';
 import {
   DURATION_UNITS,
   durationMs,
@@ -214,18 +215,13 @@ export function misspeltVariables(environment: NodeJS.ProcessEnv, settings: read
   const known = settings.map(variableName).toSorted((one, other) => other.length - one.length);
   return Object.keys(environment).flatMap((variable) => {
     if (!/^lockd/i.test(variable) || known.includes(variable)) return [];
-    const near = known.filter((name) => stemOf(name) === stemOf(variable));
-    const meant = near.find((name) => lettersOf(variable).startsWith(lettersOf(name))) ?? near[0];
+    const meant = meantName(variable.replace(/[^a-z]/gi, ''), known, addsSuffix, hasSameStem);
     // Do not report a misspelling if the correctly spelled variable is set too. The similar variable then probably has
     // another purpose.
     return meant === undefined || environment[meant] !== undefined ? [] : [{ variable, meant }];
   });
 }
 
-function lettersOf(variable: string): string {
-  return variable.toUpperCase().replace(/[^A-Z]/g, '');
-}
-
-function stemOf(variable: string): string {
-  return lettersOf(variable).replace(/(?:FILE|PATH|LIST|MS)?S?$/, '');
-}
+const stemOf = (name: string): string => name.replace(/(?:file|path|list|ms)?s?$/, '');
+const hasSameStem = (typed: string, known: string): boolean => stemOf(typed) === stemOf(known);
+const addsSuffix = (typed: string, known: string): boolean => hasSameStem(typed, known) && typed.startsWith(known);

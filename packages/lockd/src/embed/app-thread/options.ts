@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { isAbsolute, resolve } from 'node:path';
 import type { ConnectOptions } from '@lockd/client';
+import { meantName, synonymOf } from '@lockd/client/internal';
 import { type OuterCall, readSecrets } from '@lockd/client/node';
 import { hostProblem, printableJson, warnOnce, withoutQuotes } from '@lockd/client/protocol';
 import { type HostPort, isLoopback, isWildcard } from '../../config/addresses.ts';
@@ -212,12 +213,11 @@ export function parseOptions(options: EmbedOptions): {
 
 /** Whether to pass an option on to `connect`. Throws or warns if it is a mistake. */
 function isSessionOption(name: string): boolean {
-  const normal = name.toLowerCase().replace(/[-_]/g, '');
   const meantIn = (patterns: Readonly<Record<string, RegExp>>): string | undefined =>
-    Object.entries(patterns).find(([, pattern]) => pattern.test(normal))?.[0];
+    meantName(name, Object.keys(patterns), ...Object.entries(patterns).map((entry) => synonymOf(...entry)));
   const meant = meantIn(MEANT);
   if (meant !== undefined) throw new ConfigurationError(`embed has no option \`${name}\`: did you mean \`${meant}\`?`);
-  if (normal === 'accessfile')
+  if (meantIn({ accessFile: /^accessfile$/ }) !== undefined)
     throw new ConfigurationError(
       `embed has no option \`${name}\`, because every instance has all rights: use createNode or lockd start`,
     );
