@@ -1,6 +1,7 @@
+import { claimDirectory, StorageError } from '@lockd/raft/system';
 import { checkConfiguration, DEFAULTS, type NodeConfiguration } from '../../config/settings.ts';
 import type { LockNode } from '../../node/lock-node.ts';
-import { claimDataDirectory } from '../../storage/directory-claim.ts';
+import { dataDirectoryError, logDirectory, makeDataDirectory } from '../../storage/data-directory.ts';
 import { releaseClaim } from '../../storage/host-claim.ts';
 import { loadOwnAddon } from '../../storage/installation.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
@@ -28,9 +29,11 @@ export async function startNodeThread(
   }
   await loadOwnAddon();
   const { name, dataDir, electionTimeoutMs = DEFAULTS.electionTimeoutMs } = configuration;
-  // Claim the directory in the application's thread. Two worker threads that open it at once would not detect each
-  // other.
-  const release = await claimDataDirectory(dataDir);
+  await makeDataDirectory(dataDir);
+  // Claim it in the application's thread. Two worker threads that open it at once would not detect each other.
+  const release = await claimDirectory(logDirectory(dataDir)).catch((error: unknown) => {
+    throw error instanceof StorageError ? dataDirectoryError(dataDir, error) : error;
+  });
   let cancelAtExit: (() => void) | undefined;
   const onEnded = (): void => {
     cancelAtExit?.();

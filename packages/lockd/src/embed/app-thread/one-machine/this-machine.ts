@@ -10,24 +10,15 @@ import {
 import { DIRECT, EMBEDDING } from '@lockd/client/node';
 import { warn, warnOnce } from '@lockd/client/protocol';
 import { instanceWarnings } from '../../../explain/conditions.ts';
-import { spaceRemedy } from '../../../node/remedies.ts';
 import { logDirectory } from '../../../storage/data-directory.ts';
-import {
-  dialDirectoryOrPort,
-  directoryAgent,
-  isListeningInDirectory,
-  socketProblem,
-} from '../../../storage/directory-socket.ts';
-import { awaitSilence, heartbeatFile } from '../../../storage/heartbeat.ts';
-import { awaitVacancy } from '../../../storage/host-claim.ts';
-import { lastHostName } from '../../../storage/local-machine.ts';
+import { dialDirectoryOrPort, directoryAgent, isListeningInDirectory } from '../../../storage/directory-socket.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
-import { type Clock, keptAlive, within } from '../../../support/clock.ts';
+import { type Clock, within } from '../../../support/clock.ts';
 import { isListening } from '../../../support/listening.ts';
 import { askNode, type NodeAnswer } from '../../../support/node-connection.ts';
 import { InitError } from '../../discovery/init-error.ts';
 import { THIS_MACHINE } from '../../discovery/peers.ts';
-import { type NodeThread, startNodeThread } from '../../thread-bridge/node-thread.ts';
+import type { NodeThread } from '../../thread-bridge/node-thread.ts';
 import { containerMountOf } from '../container.ts';
 import { ensureIdentity, isDirectoryOf, type LocalIdentity, replaceClusterId } from '../directory.ts';
 import { HostElection, isDirectoryLocked } from '../host-election.ts';
@@ -36,10 +27,10 @@ import { scrape } from '../scrape.ts';
 import type { Instance, InstanceStatus } from '../shared-instance.ts';
 import { NO_SESSION } from '../shared-instance.ts';
 import { startMarker } from '../start-marker.ts';
+import { acquireDirectory, explained, HOST, hostNote } from './acquire-directory.ts';
 import { type ReplicaWarning, replicaWarnings } from './local-checks.ts';
 import { warnOfOtherApplication, watchCheckouts } from './shared-port.ts';
 
-const HOST = '127.0.0.1';
 /** Timeout for a response from the node. */
 const RESPONSE_MS = 2000;
 /**
@@ -64,7 +55,6 @@ export class ThisMachine implements Instance {
   readonly #election: HostElection<NodeThread>;
   readonly #sockets: Transport;
   readonly #warnings: readonly ReplicaWarning[];
-  readonly #needsHeartbeat: boolean;
   /** The attempt in progress to find or start the node. Concurrent connection attempts share it. */
   #search: Promise<void> | undefined;
   /** Whether this process has reached the cluster. If so, it must never bootstrap a second one. */
@@ -84,12 +74,13 @@ export class ThisMachine implements Instance {
     this.#sockets = webSocketTransport({ agent: directoryAgent(settings.dataDir), [DIRECT]: true });
     const mount = containerMountOf(settings.dataDir);
     this.#warnings = replicaWarnings(settings, mount);
-    this.#needsHeartbeat = mount?.type === 'unsafe-file-system';
+    const needsHeartbeat = mount?.type === 'unsafe-file-system';
+    const onFatal = (reason: string): void => void this.#stopNode(reason);
     this.#election = new HostElection({
       marker: startMarker(settings.dataDir, clock),
       clock,
       checkDirectory: () => this.#refuseOtherDirectory(),
-      start: () => this.#startNode(),
+      start: () => acquireDirectory(settings, this.#identity, { clock, needsHeartbeat, onFatal }),
     });
   }
 
@@ -339,33 +330,6 @@ export class ThisMachine implements Instance {
     );
   }
 
-  async #startNode(): Promise<NodeThread> {
-    const { dataDir, port, log } = this.#settings;
-    const { token, clusterId } = this.#identity;
-    const configuration = {
-      name: THIS_MACHINE,
-      dataDir,
-      listenClient: { host: HOST, port },
-      listenPeer: { host: HOST, port: 0 },
-      initialCluster: new Map([[THIS_MACHINE, `${HOST}:0`]]),
-      clientToken: token,
-    };
-    const onFatal = (reason: string): void => void this.#stopNode(reason);
-    try {
-      // Watch from this thread, so that a waiter starts no thread while the host is alive.
-      await keptAlive(awaitVacancy(dataDir, this.#clock));
-      const heartbeatAfter = this.#needsHeartbeat
-        ? await keptAlive(awaitSilence(heartbeatFile(dataDir), this.#clock))
-        : undefined;
-      const mode = { singleNode: { clusterId }, options: this.#settings.node, heartbeatAfter };
-      return await startNodeThread(configuration, { log, onFatal }, mode);
-    } catch (error) {
-      throw isDirectoryLocked(error)
-        ? await explainedLock(error as NodeStartError, this.#settings)
-        : explained(error, this.#settings);
-    }
-  }
-
   /**
    * Stops the node if this process hosts it. The remaining clients reconnect, and one of their processes restarts it.
    */
@@ -399,40 +363,6 @@ async function isHostListening({ dataDir, port }: InstanceSettings): Promise<boo
   return (await isListeningInDirectory(dataDir)) || isListening({ host: HOST, port });
 }
 
-/** Names the container of the hosting process, for an error message. */
-function hostNote({ dataDir }: InstanceSettings): string {
-  const name = lastHostName(dataDir);
-  return name ? ` (last host name: ${name})` : '';
-}
-
 function frozenRemedy(settings: InstanceSettings): string {
   return `Check whether the process that listens on port ${settings.port}${hostNote(settings)} is frozen`;
-}
-
-/** Explains a locked data directory. A frozen host still listens. */
-async function explainedLock({ code, cause }: NodeStartError, settings: InstanceSettings): Promise<Error> {
-  const { dataDir, port } = settings;
-  const refusal = await socketProblem(dataDir);
-  const withoutSocket = refusal === undefined ? '' : `, and ${refusal}`;
-  const problem = (await isListeningInDirectory(dataDir))
-    ? 'does not respond: it is frozen or overloaded. Resume it, or stop it'
-    : (await isListening({ host: HOST, port }))
-      ? `does not respond on port ${port}: it is frozen, or has another \`port\`${withoutSocket}`
-      : `nothing listens on ${HOST}:${port}. Unless that process is starting or stopping, it runs in another container or has another \`port\`${withoutSocket}. Stop it, and this process takes over`;
-  return new NodeStartError(code, `another process uses ${dataDir}${hostNote(settings)}, but ${problem}`, cause);
-}
-
-/** Rewrites a start error for users of `embed`. The original advice is meant for the operator of a standalone node. */
-function explained(error: unknown, { dataDir }: InstanceSettings): unknown {
-  if (!(error instanceof NodeStartError)) return error;
-  const { code, message } = (error.cause ?? {}) as Partial<NodeJS.ErrnoException>;
-  if (code === 'STORAGE_FULL' || code === 'ENOSPC' || code === 'EDQUOT')
-    return new NodeStartError(
-      error.code,
-      `the disk is full${message ? `: ${message}` : ''}. ${spaceRemedy(dataDir)}`,
-      error.cause,
-    );
-  if (error.code !== 'listen') return error;
-  const remedy = `Choose another \`port\`. Processes that share a port must have the same \`dataDir\`, and this one has ${dataDir}`;
-  return new NodeStartError(error.code, `${error.message}. ${remedy}`, error.cause);
 }

@@ -1,0 +1,79 @@
+import { spaceRemedy } from '../../../node/remedies.ts';
+import { isListeningInDirectory, socketProblem } from '../../../storage/directory-socket.ts';
+import { awaitSilence, heartbeatFile } from '../../../storage/heartbeat.ts';
+import { awaitVacancy } from '../../../storage/host-claim.ts';
+import { lastHostName } from '../../../storage/local-machine.ts';
+import { NodeStartError } from '../../../storage/node-error.ts';
+import { type Clock, keptAlive } from '../../../support/clock.ts';
+import { isListening } from '../../../support/listening.ts';
+import { THIS_MACHINE } from '../../discovery/peers.ts';
+import { type NodeThread, startNodeThread } from '../../thread-bridge/node-thread.ts';
+import type { LocalIdentity } from '../directory.ts';
+import { isDirectoryLocked } from '../host-election.ts';
+import type { InstanceSettings } from '../options.ts';
+
+export const HOST = '127.0.0.1';
+
+/**
+ * Takes the data directory of `'this-machine'`, and starts its node, which holds the guards until it stops. Rejects
+ * with a {@link NodeStartError}, and then holds none. docs/internals/mechanisms.md lists what each guard proves.
+ */
+export async function acquireDirectory(
+  settings: InstanceSettings,
+  { token, clusterId }: LocalIdentity,
+  { clock, needsHeartbeat, onFatal }: { clock: Clock; needsHeartbeat: boolean; onFatal: (reason: string) => void },
+): Promise<NodeThread> {
+  const { dataDir, port, log, node: options } = settings;
+  const configuration = {
+    name: THIS_MACHINE,
+    dataDir,
+    listenClient: { host: HOST, port },
+    listenPeer: { host: HOST, port: 0 },
+    initialCluster: new Map([[THIS_MACHINE, `${HOST}:0`]]),
+    clientToken: token,
+  };
+  try {
+    // Watch from this thread, so that a waiter starts no thread while the host is alive.
+    await keptAlive(awaitVacancy(dataDir, clock));
+    const heartbeatAfter = needsHeartbeat ? await keptAlive(awaitSilence(heartbeatFile(dataDir), clock)) : undefined;
+    // This claims the directory within the process. The thread then takes `heartbeat`, `LOCK`, the port and the socket.
+    const mode = { singleNode: { clusterId }, options, heartbeatAfter };
+    return await startNodeThread(configuration, { log, onFatal }, mode);
+  } catch (error) {
+    if (!(error instanceof NodeStartError)) throw error;
+    throw isDirectoryLocked(error) ? await explainedLock(error, settings) : explained(error, settings);
+  }
+}
+
+/** Names the container of the hosting process, for an error message. */
+export function hostNote({ dataDir }: InstanceSettings): string {
+  const name = lastHostName(dataDir);
+  return name ? ` (last host name: ${name})` : '';
+}
+
+/** Explains a locked data directory. A frozen host still listens. */
+async function explainedLock({ code, cause }: NodeStartError, settings: InstanceSettings): Promise<Error> {
+  const { dataDir, port } = settings;
+  const refusal = await socketProblem(dataDir);
+  const withoutSocket = refusal === undefined ? '' : `, and ${refusal}`;
+  const problem = (await isListeningInDirectory(dataDir))
+    ? 'does not respond: it is frozen or overloaded. Resume it, or stop it'
+    : (await isListening({ host: HOST, port }))
+      ? `does not respond on port ${port}: it is frozen, or has another \`port\`${withoutSocket}`
+      : `nothing listens on ${HOST}:${port}. Unless that process is starting or stopping, it runs in another container or has another \`port\`${withoutSocket}. Stop it, and this process takes over`;
+  return new NodeStartError(code, `another process uses ${dataDir}${hostNote(settings)}, but ${problem}`, cause);
+}
+
+/** Rewrites a start error for users of `embed`. The original advice is meant for the operator of a standalone node. */
+export function explained(error: NodeStartError, { dataDir }: InstanceSettings): Error {
+  const { code, message } = (error.cause ?? {}) as Partial<NodeJS.ErrnoException>;
+  if (code === 'STORAGE_FULL' || code === 'ENOSPC' || code === 'EDQUOT')
+    return new NodeStartError(
+      error.code,
+      `the disk is full${message ? `: ${message}` : ''}. ${spaceRemedy(dataDir)}`,
+      error.cause,
+    );
+  if (error.code !== 'listen') return error;
+  const remedy = `Choose another \`port\`. Processes that share a port must have the same \`dataDir\`, and this one has ${dataDir}`;
+  return new NodeStartError(error.code, `${error.message}. ${remedy}`, error.cause);
+}
