@@ -61,7 +61,7 @@ export function asLockd(source) {
 const nameOf = (path) => (path === '.' ? 'index' : path.slice(2));
 
 /** Only this repository imports these entry points. */
-const UNPUBLISHED = ['./internal', './simulator'];
+const UNPUBLISHED = ['./for-embed', './internal', './simulator'];
 
 const publishedExports = (sources) =>
   Object.entries(readJson(sources, 'package.json').exports).filter(([path]) => !UNPUBLISHED.includes(path));

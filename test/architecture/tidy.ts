@@ -23,7 +23,7 @@ const functionSource = /\bFunction(?:\.prototype)?\.toString\b/;
 const allowedReflection: Readonly<Record<string, readonly string[]>> = {
   // These add a member to an object that lockd has created.
   'client/src/api/held-lock.ts': ['HeldLock.prototype inspected'],
-  'client/src/api/lock-client.ts': ['this REDIS_PORT', 'this MAY_MOVE'],
+  'client/src/api/lock-client.ts': ['this REDIS_PORT'],
   'client/src/api/web-locks.ts': ["new DOMException(loss.message, 'AbortError') 'cause'"],
   'client/src/protocol/msgpack-reader.ts': ['map key'],
   'client/src/redis/redis-for-locks.ts': ["adapter 'v4'", 'adapter otherCommands'],

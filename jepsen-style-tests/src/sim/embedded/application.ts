@@ -1,4 +1,5 @@
 import { type HeldLock, type LockClient, LockdError } from '@lockd/client';
+import { EMBEDDING } from '@lockd/client/node';
 import { type Chance, SimulatedProcess } from '@lockd/raft/testing';
 import { simulatedTransport } from 'lockd/service';
 import { Clustered, type ClusterPeers, type Election, type HostedInstance, type Machine } from 'lockd/simulator';
@@ -113,7 +114,8 @@ export class Application {
     const context = { ...this.#context, ttlMs: POD_TTL_MS, endpoints: transport.defaults?.endpoints ?? [] };
     try {
       const options = { transport, background: startup !== 'session' };
-      this.#client = await connectSimulated(host, this.process, context, this.#chance, options);
+      const call = { name: 'embed', embedding: transport[EMBEDDING] };
+      this.#client = await connectSimulated(host, this.process, context, this.#chance, options, call);
       if (startup === 'lock') await this.#client.withLock('migrations', () => {});
     } catch (error) {
       if (!(error instanceof LockdError)) throw error;

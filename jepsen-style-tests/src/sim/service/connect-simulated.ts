@@ -1,4 +1,5 @@
-import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
+import type { ConnectOptions, LockClient } from '@lockd/client';
+import { connectFor, type EmbedCall } from '@lockd/client/for-embed';
 import type { Chance, SimulatedProcess, World } from '@lockd/raft/testing';
 import { ClientClock, clientRandom, type Internet, simulatedTransport } from 'lockd/service';
 
@@ -16,8 +17,9 @@ export function connectSimulated(
   { world, internet, ttlMs, endpoints }: ClientContext,
   chance: Chance,
   options: ConnectOptions,
+  call?: EmbedCall,
 ): Promise<LockClient> {
-  return connect({
+  return connectFor(call, {
     endpoints,
     transport: simulatedTransport(
       internet,

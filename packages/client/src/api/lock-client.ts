@@ -1,4 +1,3 @@
-import { MAY_MOVE } from '../connection/transport.ts';
 import type { ClientCore } from '../core/client-core.ts';
 import { rejection, settledAs } from '../errors/deferred.ts';
 import { finalError, invalid, LockdError } from '../errors/errors.ts';
@@ -114,7 +113,6 @@ export class LockClient implements AsyncDisposable {
     this.locks = new WebLocks({ ...this.#parts, inspect, list: (prefix, options) => this.list(prefix, options) });
     this.keyed = new KeyedLocks(core, names);
     Object.defineProperty(this, REDIS_PORT, { value: new RedisPort(core, names) });
-    Object.defineProperty(this, MAY_MOVE, { value: () => core.mayMove });
     // Programs may detach these two methods of an embedded client, as in `process.on('SIGTERM', locks.close)`.
     if (embed !== undefined) Object.assign(this, { schedule: this.schedule.bind(this), close: this.close.bind(this) });
   }

@@ -51,23 +51,7 @@ export interface ConnectionHandler {
   onClose(reason: string): void;
 }
 
-/**
- * The property under which a client exposes a function that returns whether it could switch connections now without
- * losing a lock. `embed()` calls that function before it closes a client's connection.
- */
-export const MAY_MOVE: symbol = Symbol.for('lockd.mayMove');
-
-/** Set to true in the options of `webSocketTransport` for lockd's own connections: see `node/direct.ts`. */
-export const DIRECT: symbol = Symbol.for('lockd.direct');
-
-/** The property under which a transport of `embed()` has its {@link Embedding}. */
-export const EMBEDDING: symbol = Symbol.for('lockd.embedding');
-
 export interface Embedding {
   /** Returns for how long, in total, lockd itself has kept the client from getting a session. */
   readonly pausedMs?: (() => number) | undefined;
-}
-
-export function embeddingOf(transport: Transport): Embedding | undefined {
-  return Reflect.get(transport, EMBEDDING) as Embedding | undefined;
 }

@@ -2,7 +2,7 @@ import { readSecrets, secretTls, withSecureContext } from '#node-only';
 import { openSocket } from '#socket';
 import { invalid } from '../errors/errors.ts';
 import { headersProblem, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '../protocol/index.ts';
-import { type Connection, type ConnectionHandler, DIRECT, type Transport } from './transport.ts';
+import type { Connection, ConnectionHandler, Transport } from './transport.ts';
 
 /** TLS settings for `wss://` in Node.js. Values are PEM, as strings or bytes. Browsers use their own settings. */
 export interface TlsOptions {
@@ -68,13 +68,18 @@ export type SocketOptions = Pick<WebSocketTransportOptions, 'tls' | 'headers' | 
 
 /** Creates the default transport. It uses `ws` in Node.js, and the platform's WebSocket in browsers and workers. */
 export function webSocketTransport(options: WebSocketTransportOptions = {}): Transport {
+  return transportFor('application', options);
+}
+
+/** The connections of `embed()` bypass the application's mocks and proxy agents: see `node/direct.ts`. */
+export function transportFor(owner: 'application' | 'embed', options: WebSocketTransportOptions): Transport {
   const subprotocols = options.codec === 'json' ? [SUBPROTOCOL_JSON] : [SUBPROTOCOL_MSGPACK, SUBPROTOCOL_JSON];
   const { headers, agent } = options;
   const problem = headers === undefined ? undefined : headersProblem(headers);
   if (problem !== undefined) throw invalid(`\`headers\`: ${problem}`);
   if (agent !== undefined && typeof (agent as { readonly addRequest?: unknown } | null)?.addRequest !== 'function')
     throw invalid('`agent` must be an http.Agent, such as that of the package https-proxy-agent');
-  const socketOptions: SocketOptions = { tls: tlsOf(options), headers, agent, isDirect: DIRECT in options };
+  const socketOptions: SocketOptions = { tls: tlsOf(options), headers, agent, isDirect: owner === 'embed' };
   return {
     takesUrls: true,
     open(endpoint: string, handler: ConnectionHandler): Connection {

@@ -4,7 +4,7 @@ import { ClusterIdCheck, type ClusterIdCheckOptions } from '../connection/cluste
 import { Connector, type ConnectorOptions } from '../connection/connector.ts';
 import { LeaderRouting } from '../connection/leader-routing.ts';
 import type { Link } from '../connection/link.ts';
-import { embeddingOf, type Transport } from '../connection/transport.ts';
+import type { Embedding, Transport } from '../connection/transport.ts';
 import { UnrefTransport } from '../connection/unref-transport.ts';
 import { countAsHandled, Deferred, rejection, settledAs } from '../errors/deferred.ts';
 import {
@@ -58,6 +58,7 @@ export interface CoreParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly transport: Transport;
+  readonly embedding: Embedding | undefined;
   readonly keepContext: KeepContext;
 }
 
@@ -134,7 +135,7 @@ export class ClientCore implements RequestHost {
     this.isStrict = options.isStrict;
     this.#clock = parts.clock;
     this.#transport = new UnrefTransport(parts.transport);
-    const embedding = embeddingOf(parts.transport);
+    const { embedding } = parts;
     this.startupPause = new StartupPause(embedding?.pausedMs);
     this.keepContext = parts.keepContext;
     this.random = parts.random;

@@ -6,9 +6,15 @@
  */
 
 export type { EmbedHooks } from '../api/lock-client.ts';
-export { OUTER_CALL, type OuterCall } from '../api/options/option-names.ts';
-export { DIRECT, EMBEDDING, type Embedding, MAY_MOVE } from '../connection/transport.ts';
+export type { OuterCall } from '../api/options/option-names.ts';
+export type { Embedding } from '../connection/transport.ts';
 export { keptContext } from '../time/context.ts';
 export { directRequest, directSocket, directWebSocket } from './direct.ts';
 export { addressesOf } from './dns.ts';
 export { readSecrets, type SecretTls, secretTls, takesSecretVariable, withSecureContext } from './secret.ts';
+
+// The SDK ignores these keys. Copies of `embed()` in one process still share an `Embedding` under the first.
+export const EMBEDDING: unique symbol = Symbol.for('lockd.embedding');
+export const OUTER_CALL: unique symbol = Symbol.for('lockd.outerCall');
+export const MAY_MOVE: symbol = Symbol.for('lockd.mayMove');
+export const DIRECT: symbol = Symbol.for('lockd.direct');

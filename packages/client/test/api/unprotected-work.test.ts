@@ -3,7 +3,6 @@ import { PassThrough, Readable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { HeldLock, LockClient } from '@lockd/client';
 import { describe, expect, test, vi } from 'vitest';
-import { OUTER_CALL } from '../../src/api/options/option-names.ts';
 import { connected, connecting, outcome, soon } from '../support/setup.ts';
 
 async function setUp() {
@@ -206,8 +205,8 @@ describe('a Web Lock', () => {
 test('the warning of an unrecorded result is printed before close() resolves, when the process may exit', async () => {
   const { world, cluster, warn } = await setUp();
   // Like the client of embed(), this one takes its clock for real time.
-  const onRealTime = { clock: undefined, [OUTER_CALL]: { name: 'embed', realClock: world.clock } };
-  const client = await connecting(world, cluster, { ...onRealTime, onReleaseError: nothing });
+  const onRealTime = { name: 'embed', realClock: world.clock };
+  const client = await connecting(world, cluster, { clock: undefined, onReleaseError: nothing }, onRealTime);
   let isPrinted = false;
   warn.mockImplementation(() =>
     process.nextTick(() => {

@@ -1,19 +1,18 @@
 import type { ConnectOptions, LockClient } from '@lockd/client';
 import { expect, test } from 'vitest';
-import { EMBEDDING } from '../../src/connection/transport.ts';
 import { ScriptedCluster } from '../support/scripted-cluster.ts';
 import { connecting, outcome } from '../support/setup.ts';
 import { World } from '../support/world.ts';
 
-/** Connects to a cluster that is down, with a transport whose pods pause for the first `pauseMs`. */
+/** Connects to a cluster that is down, through an instance whose pods pause for the first `pauseMs`. */
 function startInPod(pauseMs: number, options: ConnectOptions) {
   const world = new World();
   const cluster = new ScriptedCluster(world);
   for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);
   const startMs = world.clock.now().monotonicMs;
   const pausedMs = (): number => Math.min(pauseMs, world.clock.now().monotonicMs - startMs);
-  const transport = { ...cluster.transport, [EMBEDDING]: { pausedMs } };
-  return { world, cluster, opening: connecting(world, cluster, { transport, ...options }) };
+  const call = { name: 'embed', embedding: { pausedMs } };
+  return { world, cluster, opening: connecting(world, cluster, options, call) };
 }
 
 async function secondsUntilFailure(world: World, call: Promise<unknown>): Promise<number> {

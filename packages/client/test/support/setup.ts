@@ -1,4 +1,5 @@
-import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
+import type { ConnectOptions, LockClient } from '@lockd/client';
+import { connectFor, type EmbedCall } from '@lockd/client/for-embed';
 import { ScriptedCluster } from './scripted-cluster.ts';
 import { fixedRandom, World } from './world.ts';
 
@@ -22,8 +23,9 @@ export async function connecting(
   world: World,
   cluster: ScriptedCluster,
   options: Partial<ConnectOptions> = {},
+  call?: EmbedCall,
 ): Promise<LockClient> {
-  const promise = connect({
+  const promise = connectFor(call, {
     endpoints: cluster.endpoints,
     transport: cluster.transport,
     clock: world.clock,

@@ -1,7 +1,8 @@
 import { mkdir, mkdtemp, realpath, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
-import { type EmbedHooks, keptContext, MAY_MOVE, OUTER_CALL } from '@lockd/client/node';
+import type { ConnectOptions, LockClient } from '@lockd/client';
+import { connectFor } from '@lockd/client/for-embed';
+import { EMBEDDING, type EmbedHooks, keptContext } from '@lockd/client/node';
 import { warnOnce } from '@lockd/client/protocol';
 import { ConfigurationError } from '../config/config.ts';
 import { loadChunk } from '../storage/installation.ts';
@@ -144,7 +145,8 @@ async function connectTo(
 ): Promise<EmbeddedClient> {
   const { log, life, onClosed } = parts;
   const { instance } = reference;
-  const bound = session.onDisconnect === 'release' ? new OpenConnections(instance.target.transport) : undefined;
+  const { target } = instance;
+  const bound = session.onDisconnect === 'release' ? new OpenConnections(target.transport) : undefined;
   // If `close` is called inside a `withLock` callback, it resolves before that callback ends. Outside the callback's
   // async context it does wait, so that the node runs until the lock is released.
   const outsideBodies = keptContext();
@@ -176,14 +178,11 @@ async function connectTo(
     close,
     onSchedule: (job) => warnOfDuplicateSchedule(job, session.prefix ?? '', instance),
   };
-  const transport = diagnosingFakeTimers((bound ?? instance.target).transport);
-  const own = { ...instance.target, transport, [OUTER_CALL]: { ...EMBED_CALL, hooks, realClock: clientClock } };
-  const client = await connect({ ...session, background: session.background ?? true, ...own });
-  if (bound !== undefined) {
-    const mayMove = Reflect.get(client, MAY_MOVE) as () => boolean;
-    const isAtOwnInstance = (): boolean => bound.endpoints.some((each) => instance.isOwnEndpoint?.(each) === true);
-    reference.delayLeaveWhile(() => isAtOwnInstance() && !mayMove());
-  }
+  const isAtOwnInstance = (): boolean => bound?.endpoints.some((each) => instance.isOwnEndpoint?.(each)) === true;
+  const onCreated = (mayMove: () => boolean): void => reference.delayLeaveWhile(() => isAtOwnInstance() && !mayMove());
+  const transport = diagnosingFakeTimers((bound ?? target).transport);
+  const call = { ...EMBED_CALL, hooks, realClock: clientClock, embedding: target.transport[EMBEDDING], onCreated };
+  const client = await connectFor(call, { ...session, background: session.background ?? true, ...target, transport });
   if (life !== undefined) warnOfOldHosts(client);
   const cluster = clusterOf(client, reference, { clock: realClock, log, isClosing: () => isClosing });
   return Object.assign(client, { cluster });

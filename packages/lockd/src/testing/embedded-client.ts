@@ -1,6 +1,7 @@
 /** A client of the test cluster with the interface of `embed`. */
-import type { ConnectOptions, LockClient } from '@lockd/client';
-import { type EmbedHooks, OUTER_CALL } from '@lockd/client/node';
+import type { ConnectOptions, connect, LockClient } from '@lockd/client';
+import { connectFor } from '@lockd/client/for-embed';
+import type { EmbedHooks } from '@lockd/client/node';
 import { clusterOf, type EmbeddedClient, splitCloseOptions } from '../embed/app-thread/cluster-api.ts';
 import { EMBED_CALL, type EmbedOptions } from '../embed/app-thread/options.ts';
 import type { InstanceStatus } from '../embed/app-thread/shared-instance.ts';
@@ -10,7 +11,7 @@ import type { Clock } from '../support/clock.ts';
 
 interface TestClusterParts {
   readonly clock: Pick<Clock, 'after' | 'wallMs'>;
-  connect(options: ConnectOptions): Promise<LockClient>;
+  connect(options: ConnectOptions, open: typeof connect): Promise<LockClient>;
   advanceUntil(promise: Promise<void>): Promise<void>;
   /** Returns the leader, or else a running node. */
   node(): NodeService | undefined;
@@ -30,8 +31,8 @@ export async function embedInTest(options: Partial<EmbedOptions>, parts: TestClu
     },
   };
   const passedOn = Object.entries(options).filter(([name]) => EMBED_CALL.added?.includes(name) !== true);
-  const own = { background: options.background ?? true, [OUTER_CALL]: { ...EMBED_CALL, hooks } };
-  const client = await parts.connect({ ...Object.fromEntries(passedOn), ...own });
+  const own = { ...Object.fromEntries(passedOn), background: options.background ?? true };
+  const client = await parts.connect(own, (all) => connectFor({ ...EMBED_CALL, hooks }, all));
   const instance = {
     status: async () => statusOf(parts.node(), isClosed),
     metrics: async () => parts.node()?.metrics() ?? Promise.reject(new Error('no node is running')),

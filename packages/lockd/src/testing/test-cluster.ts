@@ -179,12 +179,13 @@ export class TestCluster {
   async #connect(
     { clockOffset = 0, ...options }: TestConnectOptions,
     endpoints: readonly string[],
+    open = connect,
   ): Promise<LockClient> {
     if (this.#closing !== undefined) throw new Error('the test cluster is closed');
     const offset = { ms: offsetOf(clockOffset) };
     this.#connects += 1;
     const party: Party = { host: `client-${this.#connects}`, process: this.#application, usesPromises: true };
-    const client = await connect({
+    const client = await open({
       // Time does not pass by itself, so report deadlocks at once.
       deadlockAfter: 0,
       ...options,
@@ -217,7 +218,7 @@ export class TestCluster {
   readonly embed: (options?: Partial<EmbedOptions> & TestConnectOptions) => Promise<EmbeddedClient> = (options = {}) =>
     embedInTest(options, {
       clock: { after: (ms, callback) => this.#clock.after(ms, callback), wallMs: () => this.#clock.now().wallMs },
-      connect: (own) => this.#connect(own, this.#runningEndpoints),
+      connect: (own, open) => this.#connect(own, this.#runningEndpoints, open),
       advanceUntil: (promise) => this.advanceUntil(promise),
       node: () => (this.#nodes.find((node) => node.isServing) ?? this.#nodes.find((node) => node.isAlive))?.service,
     });

@@ -1,3 +1,4 @@
+import type { Embedding } from '../../connection/transport.ts';
 import { ClientCore, type CoreOptions, type CoreParts } from '../../core/client-core.ts';
 import { offAbort, onAbort } from '../../errors/abort-relay.ts';
 import { settledAs } from '../../errors/deferred.ts';
@@ -14,7 +15,7 @@ import { Names } from '../names.ts';
 import { checkDuration, checkMetadata, checkName, checkSignal } from '../options/checks.ts';
 import type { ConnectOptions, DurationSetting } from '../options/connect-options.ts';
 import { checkOptions } from '../options/known-options.ts';
-import { OUTER_CALL, type OuterCall } from '../options/option-names.ts';
+import type { OuterCall } from '../options/option-names.ts';
 import { checkTracer, type Tracer } from '../options/tracer.ts';
 import { Schedules } from '../schedule/schedules.ts';
 import { Shutdown } from '../shutdown.ts';
@@ -58,10 +59,24 @@ function asLastResort(hook: (error: unknown) => void): (error: unknown) => void 
  * await client.close();
  * ```
  */
-export function connect(options: ConnectOptions): Promise<LockClient>;
-export async function connect(given?: TargetOptions | string | readonly string[] | null): Promise<LockClient> {
+export function connect(options: ConnectOptions): Promise<LockClient> {
+  return connectFor(undefined, options);
+}
+
+/** Everything by which a client of `embed()` differs from that of `connect()`. */
+export interface EmbedCall extends OuterCall {
+  readonly hooks?: EmbedHooks;
+  /** Set if the first endpoint is the process's own instance. */
+  readonly embedding?: Embedding | undefined;
+  /** Receives a function that returns whether the client could switch connections without losing a lock. */
+  onCreated?(mayMove: () => boolean): void;
+}
+
+export async function connectFor(
+  outer: EmbedCall | undefined,
+  given: TargetOptions | string | readonly string[] | null,
+): Promise<LockClient> {
   const options: TargetOptions = typeof given === 'string' || isList(given) ? { endpoints: given } : (given ?? {});
-  const outer = Reflect.get(options, OUTER_CALL) as (OuterCall & { readonly hooks?: EmbedHooks }) | undefined;
   checkOptions('connect', options, options.strict === true, outer);
   const { clusterId, transport, credentials, ...endpoints } = targetOf(options);
   const { onDisconnect } = options;
@@ -114,10 +129,12 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       clock: holding.outside(options.clock ?? outer?.realClock ?? realClock),
       random: options.random ?? realRandom,
       transport,
+      embedding: outer?.embedding,
       keepContext: holding.keepContext,
     },
     { holding, tracer, deadlockAfterMs, awaitsRelease: options.awaitRelease !== false, embed: outer?.hooks },
   );
+  outer?.onCreated?.(() => core.mayMove);
   if (options.background === true) {
     holding.outsideOf(() => core.connectInBackground());
     return client;

@@ -10,9 +10,6 @@ import { shown } from './checks.ts';
 export type Kind = 'any' | 'flag' | 'flag or duration';
 export type Kinds<Options> = Readonly<Record<keyof Options, Kind>>;
 
-/** The key under which a function that passes its options on to `connect` adds an {@link OuterCall} to them. */
-export const OUTER_CALL: unique symbol = Symbol.for('lockd.outerCall');
-
 /** The call that the application made, and how its options differ from those that it passes on. */
 export interface OuterCall {
   readonly name: string;

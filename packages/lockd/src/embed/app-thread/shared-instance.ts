@@ -1,4 +1,5 @@
 import type { ConnectOptions, LockClient, NodeStatus, Transport } from '@lockd/client';
+import type { EMBEDDING, Embedding } from '@lockd/client/node';
 import { ConfigurationError } from '../../config/config.ts';
 import type { InitRequest, InitResult } from '../discovery/init.ts';
 import type { InstanceSettings } from './options.ts';
@@ -39,8 +40,8 @@ export interface InstanceStatus {
  * directory share one such object.
  */
 export interface Instance {
-  /** Options with which `connect` reaches the cluster. */
-  readonly target: Pick<ConnectOptions, 'clusterId'> & { readonly transport: Transport };
+  /** Options with which `connect` reaches the cluster. Older copies of lockd read and write `EMBEDDING` too. */
+  readonly target: Pick<ConnectOptions, 'clusterId'> & { readonly transport: Transport & { [EMBEDDING]?: Embedding } };
   /**
    * Implements `cluster.status()`. Resolves within a bounded time, and never rejects. With `isStateOnly`, the leader is
    * asked for its status only if `state` depends on it.

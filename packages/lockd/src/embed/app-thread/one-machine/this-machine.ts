@@ -1,13 +1,7 @@
 import { existsSync } from 'node:fs';
-import {
-  type Connection,
-  type ConnectionHandler,
-  type LockClient,
-  type NodeStatus,
-  type Transport,
-  webSocketTransport,
-} from '@lockd/client';
-import { DIRECT, EMBEDDING } from '@lockd/client/node';
+import type { Connection, ConnectionHandler, LockClient, NodeStatus, Transport } from '@lockd/client';
+import { transportFor } from '@lockd/client/for-embed';
+import { EMBEDDING } from '@lockd/client/node';
 import { warn, warnOnce } from '@lockd/client/protocol';
 import { instanceWarnings } from '../../../explain/conditions.ts';
 import { logDirectory } from '../../../storage/data-directory.ts';
@@ -71,7 +65,7 @@ export class ThisMachine implements Instance {
     this.#identity = identity;
     this.#clock = clock;
     this.#url = `ws://${HOST}:${settings.port}`;
-    this.#sockets = webSocketTransport({ agent: directoryAgent(settings.dataDir), [DIRECT]: true });
+    this.#sockets = transportFor('embed', { agent: directoryAgent(settings.dataDir) });
     const mount = containerMountOf(settings.dataDir);
     this.#warnings = replicaWarnings(settings, mount);
     const needsHeartbeat = mount?.type === 'unsafe-file-system';
@@ -88,7 +82,7 @@ export class ThisMachine implements Instance {
     return {
       clusterId: this.#identity.clusterId,
       transport: {
-        ...{ [EMBEDDING]: {} },
+        [EMBEDDING]: {},
         takesUrls: true,
         defaults: { endpoints: [this.#url], credentials: this.#identity.token },
         diagnose: () => this.#diagnose(),

@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
-import type { LockClient, NodeStatus, Transport } from '@lockd/client';
-import { EMBEDDING, type Embedding } from '@lockd/client/node';
+import type { LockClient, NodeStatus } from '@lockd/client';
+import { EMBEDDING } from '@lockd/client/node';
 import { thrownText, warnOnce } from '@lockd/client/protocol';
 import { formatHostPort, isLoopback, PEER_PORT_OFFSET } from '../../../config/addresses.ts';
 import { ConfigurationError } from '../../../config/config.ts';
@@ -218,11 +218,8 @@ export class Clustered implements Instance {
     const own = this.#urlAt(this.#state.host, 'advertised') ?? OWN_INSTANCE;
     this.#endpoints.add(own);
     const created = startupTimes(this.#state, clock.nowMs());
-    const embedding: Embedding = {
-      pausedMs: pod && (() => pausedBetween(created, startupTimes(this.#state, clock.nowMs()))),
-    };
-    const transport: Transport = {
-      ...{ [EMBEDDING]: embedding },
+    const transport: Instance['target']['transport'] = {
+      [EMBEDDING]: { pausedMs: pod && (() => pausedBetween(created, startupTimes(this.#state, clock.nowMs()))) },
       takesUrls: true,
       defaults: { endpoints: [own], credentials: undefined },
       diagnose: () => (currentReport(this.#state)?.leader ? undefined : problemOf(this.#state)),

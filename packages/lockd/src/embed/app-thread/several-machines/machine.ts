@@ -1,7 +1,8 @@
 /** What `Clustered` needs from its process and machine. The simulator has the other implementation. */
 import { connect } from 'node:tls';
-import { type Connection, type ConnectionHandler, type Transport, webSocketTransport } from '@lockd/client';
-import { DIRECT, directSocket, secretTls, withSecureContext } from '@lockd/client/node';
+import type { Connection, ConnectionHandler, Transport } from '@lockd/client';
+import { transportFor } from '@lockd/client/for-embed';
+import { directSocket, secretTls, withSecureContext } from '@lockd/client/node';
 import { type WarningCode, warn } from '@lockd/client/protocol';
 import type { HostPort } from '../../../config/addresses.ts';
 import { loadOwnAddon } from '../../../storage/installation.ts';
@@ -66,7 +67,7 @@ export function realMachine(settings: InstanceSettings): Machine {
   return {
     clock: realClock,
     resolver: realResolver,
-    sockets: webSocketTransport({ secret: secrets, [DIRECT]: true }),
+    sockets: transportFor('embed', { secret: secrets }),
     pod,
     // Control sockets are unreferenced, so that only pending calls keep the process alive.
     dial: (client) => dialControl(client, tls).on('upgrade', ({ socket }) => socket.unref()),

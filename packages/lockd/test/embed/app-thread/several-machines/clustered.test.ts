@@ -225,11 +225,11 @@ describe('starting', () => {
       node: { failureDomain: 'zone/node' },
     });
     await machine.world.pass(2000);
-    const { pausedMs } = Reflect.get(instance.target.transport, EMBEDDING);
+    const { pausedMs } = instance.target.transport[EMBEDDING] ?? {};
     await machine.world.pass(3000);
     machine.report = READY;
     await machine.world.pass(5000);
-    expect(pausedMs()).toBe(4000);
+    expect(pausedMs?.()).toBe(4000);
   });
 });
 

@@ -1,0 +1,3 @@
+/** `@lockd/client/for-embed`: unpublished like `internal.ts`, which a node must be able to load without the SDK. */
+export { connectFor, type EmbedCall } from './api/connect/connect.ts';
+export { transportFor } from './connection/websocket-transport.ts';
