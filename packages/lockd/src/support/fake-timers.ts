@@ -10,7 +10,7 @@ interface Fake {
   readonly name?: string;
 }
 
-function unwrapped<Value>(name: string, value: Value): Value {
+export function unwrapped<Value>(name: string, value: Value): Value {
   return ((value as Fake | undefined)?.clock?.[`_${name}`] as Value | undefined) ?? value;
 }
 

@@ -1,11 +1,7 @@
-interface FakeTimers {
-  readonly clock?: { readonly _setInterval?: typeof setInterval; readonly _clearInterval?: typeof clearInterval };
-}
+import { unwrapped } from '../support/fake-timers.ts';
 
-// Tests may fake timers before or after this module is loaded. The fakes of Jest, Vitest and Sinon keep the real
-// functions in their `clock` property.
-const realSetInterval = (setInterval as FakeTimers).clock?._setInterval ?? setInterval;
-const realClearInterval = (clearInterval as FakeTimers).clock?._clearInterval ?? clearInterval;
+const realSetInterval = unwrapped('setInterval', setInterval);
+const realClearInterval = unwrapped('clearInterval', clearInterval);
 
 /**
  * The second of real time is measured in several short intervals, so that a single pause of the process is not mistaken
