@@ -126,3 +126,15 @@ test('no page, docstring or example has a signal handler that a second signal wo
   const oneTimeHandler = /(?:process\.once\(|once\(process, )(?:['"]SIG|signal)/;
   expect(shown.flatMap(([path, text]) => (oneTimeHandler.test(text) ? path : []))).toEqual([]);
 });
+
+test('the list of private hooks names existing hooks and tests, and each member that begins with an underscore', () => {
+  const pathOf = (name: string): string => (/^(?:scripts|test)\//.test(name) ? name : `packages/${name}`);
+  const rows = [...textOf('docs/internals/private-hooks.md').matchAll(/^\|[^`\n]*`(.+?)`.*`(.+)` \| `(.+)` \|$/gm)].map(
+    ([, hook = '', source = '', check = '']) => ({ hook, source: pathOf(source), check: pathOf(check) }),
+  );
+  expect(rows.filter(({ hook, source, check }) => !textOf(source).includes(hook) || !texts.has(check))).toEqual([]);
+  const used = [...texts]
+    .filter(([path]) => /^packages\/\w+\/src\//.test(path))
+    .flatMap(([source, text]) => found(text, /[\w)?]\.(_+[a-z]\w+)/gi).map((hook) => `${source} ${hook}`));
+  expect(rows.map(({ hook, source }) => `${source} ${hook}`)).toEqual(expect.arrayContaining(used));
+});

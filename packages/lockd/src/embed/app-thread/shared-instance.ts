@@ -4,7 +4,7 @@ import { ConfigurationError } from '../../config/config.ts';
 import type { InitRequest, InitResult } from '../discovery/init.ts';
 import type { InstanceSettings } from './options.ts';
 
-/** The `reason` of a status in which nothing else is wrong. */
+/** The `reason` of a status in which nothing else is wrong. Older copies of lockd in the process compare its text. */
 export const NO_SESSION = 'the client has no session yet';
 
 /**

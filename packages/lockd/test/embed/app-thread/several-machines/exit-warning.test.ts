@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { expect, test, vi } from 'vitest';
 import { logWarnings } from '../../../../src/embed/app-thread/logged-warnings.ts';
@@ -28,4 +29,11 @@ test('one warning is printed at exit if any instance abandons its vote, unless w
   expect(exit()).toEqual([]);
   third();
   expect(process.listeners('exit')).toEqual(others);
+});
+
+test('the flag --no-warnings of Node.js turns the warning off', { tags: 'thorough' }, () => {
+  const built = new URL('../../../../dist/embed/app-thread/several-machines/exit-warning.js', import.meta.url);
+  const program = `import(${JSON.stringify(built)}).then(({ warnAtExit }) => warnAtExit(() => true))`;
+  const stderrWith = (...flags: string[]) => String(spawnSync(process.execPath, [...flags, '-e', program]).stderr);
+  expect([stderrWith(), stderrWith('--no-warnings')]).toEqual([including('LOCKD_EXIT_WITHOUT_LEAVE'), '']);
 });
