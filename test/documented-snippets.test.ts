@@ -33,7 +33,7 @@ declare const lock: import('lockd/client').HeldLock;
 declare const fence: import('lockd/fencing').SqlFence;
 declare const admin: any, pg: any, tx: any, sql: any, server: any, seat: any, Redlock: any, oldRedis: any;
 declare const app: any, db: any, createOrder: any, startConsumer: any;
-declare const pool: { getConnection(): Promise<any> };
+declare const pool: { query: any; getConnection(): Promise<any> };
 declare function hostname(): string;
 declare function save(...values: any[]): Promise<void>;
 declare function sendInvoices(...values: any[]): Promise<void>;

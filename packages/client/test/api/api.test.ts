@@ -769,7 +769,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     const calls = [
       client.once('a', { key: 'monday' }, undefined as never),
       client.withLock('a', undefined as never),
-      semaphore.withPermit({ wait: 0 } as never, (() => {}) as never),
+      semaphore.withPermit({ wait: 0 }, undefined as never),
     ].map(outcome);
     await world.settle();
     for (const call of calls) expect(call.error).toMatchObject({ code: 'LOCKD_INVALID' });

@@ -207,8 +207,8 @@ export interface ConnectOptions {
   readonly strict?: boolean | undefined;
   /**
    * An OpenTelemetry tracer, such as `trace.getTracer('lockd')`. Each run of a schedule then starts a trace with the
-   * span `lockd run NAME`, and each wait for a lock or a permit adds the span `lockd wait` to the caller's trace. The
-   * spans contain lock names, but no error messages.
+   * span `'lockd run NAME'`, and each wait for a lock or a permit adds the span `'lockd wait'` to the caller's trace.
+   * The spans contain lock names, but no error messages.
    *
    * @defaultValue no spans
    */
