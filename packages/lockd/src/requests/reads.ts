@@ -137,7 +137,7 @@ export class Reads {
 
   /** Handles a follower's request for a read index. */
   onAsked(from: NodeId, id: number): void {
-    const result = this.#dependencies.driver.requestRead();
+    const result = this.#dependencies.driver.requestRead(from);
     if (result.type === 'round') this.#rounds.push({ round: result.round, reads: [], peer: from, id });
     else this.#dependencies.peers.sendApp(from, { type: 'read-answer', id, index: undefined });
   }

@@ -1,4 +1,4 @@
-import { ENTRY_KIND, type ProposeResult, type RaftStatus, type ReadRound } from '@lockd/raft';
+import { ENTRY_KIND, type NodeId, type ProposeResult, type RaftStatus, type ReadRound } from '@lockd/raft';
 import { encodeCommand } from '../lock-table/commands/command.ts';
 import { type Command } from '../lock-table/commands/definitions.ts';
 
@@ -10,7 +10,7 @@ export interface Proposer {
 
 /** The part of the Raft driver that confirms reads and renewals. */
 export interface Reader {
-  requestRead(): { readonly type: 'round'; readonly round: ReadRound } | { readonly type: 'refused' };
+  requestRead(awaitedBy?: NodeId): { readonly type: 'round'; readonly round: ReadRound } | { readonly type: 'refused' };
 }
 
 /** Proposes a single command. It may be lost without notice if this node stops leading. */

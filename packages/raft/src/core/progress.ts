@@ -33,8 +33,8 @@ export class Progress {
    * committed.
    */
   awaitedIndex: LogIndex = 0 as LogIndex;
-  /** When a client of this member last proposed an entry. */
-  lastProposedMs: number = Number.NEGATIVE_INFINITY;
+  /** When a client of this member last proposed an entry or asked for a read. */
+  lastServedMs: number = Number.NEGATIVE_INFINITY;
   /** Whether `batchesForLearners` applies to this member. */
   takesBatches = false;
   /** The end of the log at the last heartbeat. Entries up to here no longer wait for a batch. */

@@ -144,11 +144,11 @@ export class RaftNode {
 
   /**
    * Requests a ReadIndex round that starts after this call. A read is linearizable once `Ready.reads` confirms the
-   * round and its index is applied.
+   * round and its index is applied. `awaitedBy` is the member that serves the read, if that is not the leader.
    */
-  requestRead(nowMs: number): { readonly type: 'round'; readonly round: ReadRound } | Refusal {
+  requestRead(nowMs: number, awaitedBy?: NodeId): { readonly type: 'round'; readonly round: ReadRound } | Refusal {
     this.#beginInput(nowMs);
-    return this.#leader?.requestRead() ?? this.#notLeader();
+    return this.#leader?.requestRead(awaitedBy) ?? this.#notLeader();
   }
 
   /** Returns the pending work for the driver (messages, writes, entries to apply), or undefined if there is none. */

@@ -20,7 +20,7 @@ const STALL_TIMEOUTS = 10;
 export const COMMON_STALL_TIMEOUTS = 240;
 /** A batch of this size does not wait for the heartbeat, so that a learner stays close enough to be promoted. */
 const MAX_BATCH_ENTRIES = 512;
-/** A learner gets every entry at once for this long after one of its clients has proposed one. */
+/** A learner gets every entry at once for this long after one of its clients has proposed one, or has read. */
 const SERVES_CLIENTS_MS = 2000;
 
 /** Replicates the leader's log to the other members, and tracks a `Progress` for each. */
@@ -231,9 +231,10 @@ export class Replication {
     return false;
   }
 
-  heartbeat(): void {
+  heartbeat(members: 'all' | 'unbatched' = 'all'): void {
     const { id, term, commitIndex, reads } = this.#state;
     for (const [to, progress] of this.#peers) {
+      if (members === 'unbatched' && this.#isBatched(progress)) continue;
       // Send no commit index beyond `match`: later entries of this member may differ (known bug 18).
       const known = progress.match < commitIndex ? progress.match : commitIndex;
       this.#state.send({ type: 'heartbeat', from: id, to, term, commitIndex: known, round: reads.newest });
@@ -241,9 +242,17 @@ export class Replication {
     }
   }
 
+  /** Sends a learner what it needs to serve a read, and suspends its batches. */
+  onRead(peer: NodeId): void {
+    const progress = this.#peers.get(peer);
+    if (progress === undefined) return;
+    if (this.#isBatched(progress)) this.#endBatch(progress);
+    progress.lastServedMs = this.#state.nowMs;
+  }
+
   /** Whether the member's entries and commit index wait for the next heartbeat. */
-  #isBatched({ takesBatches, state, lastProposedMs }: Progress): boolean {
-    return takesBatches && state === 'replicate' && this.#state.nowMs - lastProposedMs >= SERVES_CLIENTS_MS;
+  #isBatched({ takesBatches, state, lastServedMs }: Progress): boolean {
+    return takesBatches && state === 'replicate' && this.#state.nowMs - lastServedMs >= SERVES_CLIENTS_MS;
   }
 
   #endBatch(progress: Progress): void {

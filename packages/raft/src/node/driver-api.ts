@@ -76,9 +76,9 @@ export interface RaftDriver {
   propose(bytes: Uint8Array, start: number, ends: Uint32Array, awaitedBy?: NodeId): ProposeResult;
   /**
    * Requests a ReadIndex round (a leadership check by heartbeats) that starts after this call. A read may proceed once
-   * `onReadsConfirmed` reports the returned round or a later one.
+   * `onReadsConfirmed` reports the returned round or a later one. `awaitedBy` is another member that serves the read.
    */
-  requestRead(): { readonly type: 'round'; readonly round: ReadRound } | Refusal;
+  requestRead(awaitedBy?: NodeId): { readonly type: 'round'; readonly round: ReadRound } | Refusal;
   proposeConfiguration(changes: readonly ConfigurationChange[]): ProposeResult;
   transferLeadership(to: NodeId | undefined): void;
   /** Proposes an entry that records a member's address. The address is forgotten when the member leaves. */

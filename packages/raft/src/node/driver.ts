@@ -208,10 +208,10 @@ class Driver implements ManualDriver {
     return result;
   }
 
-  requestRead(): { readonly type: 'round'; readonly round: ReadRound } | Refusal {
+  requestRead(awaitedBy?: NodeId): { readonly type: 'round'; readonly round: ReadRound } | Refusal {
     const { node } = this.#loop;
     if (node === undefined) return notServing();
-    const result = node.requestRead(this.#now());
+    const result = node.requestRead(this.#now(), awaitedBy);
     if (result.type === 'round') this.wake();
     return result;
   }

@@ -98,7 +98,7 @@ export class Leader implements RoleBehaviour {
     const member = awaitedBy === undefined ? undefined : this.#replication.get(awaitedBy);
     if (member !== undefined) {
       member.awaitedIndex = run.lastIndex;
-      member.lastProposedMs = this.#state.nowMs;
+      member.lastServedMs = this.#state.nowMs;
     }
     return { type: 'accepted', firstIndex, term: this.#state.term };
   }
@@ -115,7 +115,8 @@ export class Leader implements RoleBehaviour {
     return this.#appendConfiguration(result.configuration);
   }
 
-  requestRead(): { readonly type: 'round'; readonly round: ReadRound } {
+  requestRead(awaitedBy?: NodeId): { readonly type: 'round'; readonly round: ReadRound } {
+    if (awaitedBy !== undefined) this.#replication.onRead(awaitedBy);
     return { type: 'round', round: this.#state.reads.request() };
   }
 
@@ -229,7 +230,7 @@ export class Leader implements RoleBehaviour {
     }
     const { commitIndex, reads, nowMs } = this.#state;
     if (reads.start(commitIndex, this.#termStartIndex)) {
-      this.#replication.heartbeat();
+      this.#replication.heartbeat('unbatched');
       this.#confirmReads();
     }
     this.#replication.sendAwaitedCommit();

@@ -684,6 +684,15 @@ describe('batchesForLearners', () => {
     expect(sizes(sent, 'd')).toEqual(expected);
   });
 
+  test('a read sends a learner nothing, unless that learner serves it', () => {
+    const subject = withLearner(true);
+    propose(subject, 2);
+    subject.member.node.requestRead(subject.nowMs);
+    expect(subject.settle().map(({ to }) => to)).toEqual(['b', 'c']);
+    subject.member.node.requestRead(subject.nowMs, nodeId('d'));
+    expect(sizes(subject.settle(), 'd')).toEqual([2]);
+  });
+
   test('a large batch does not wait', () => {
     expect(sizes(propose(withLearner(true), 600), 'd')).toEqual([600]);
   });
