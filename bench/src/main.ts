@@ -372,7 +372,7 @@ withCommon(program.command('fleet'))
   });
 
 withCommon(program.command('learners'))
-  .description("an embedded leader's CPU time for a call, with six and nine followers, beside lockd 0.7.0")
+  .description("an embedded leader's CPU time for a call, with six and nine followers")
   .option('--repeats <n>', 'rounds; the median is shown', wholeNumber, 7)
   .action(async (options: CommonOptions & LearnersOptions) => {
     await runReport(options, (context) => runLearners(context, options));

@@ -1,9 +1,8 @@
 /** Many embedded instances as real processes: deploys, scale-in, the cost of a tick, and the cost of learners. */
 import type { LockClient } from '@lockd/client';
 import { type Application, bundleLibrary, DEADLINE_MS, withApplication } from '../embedded/application.ts';
-import { Fleet, type Instance } from '../embedded/fleet.ts';
+import { Fleet, type Role } from '../embedded/fleet.ts';
 import { readHistory, violationsIn } from '../embedded/history.ts';
-import { withReleasedLibrary } from '../embedded/script.ts';
 import { readProcessUsage } from '../measure/process-cpu.ts';
 import { median } from '../measure/statistics.ts';
 import { pause, waitUntil } from '../processes/children.ts';
@@ -24,16 +23,32 @@ export interface LearnersOptions {
   readonly repeats: number;
 }
 
-/** The last release with seven members. */
-const BASELINE = '0.7.0';
 const MAX_WAVE = 7;
 const CONNECTIONS_PER_WAVE = 100;
 const TICKS = 10;
-const LOADS = [
-  { name: '1 caller, pausing 50 ms', callers: 1, calls: 100, pauseMs: 50 },
-  { name: '1 caller', callers: 1, calls: 500, pauseMs: 0 },
-  { name: '64 callers', callers: 64, calls: 10_000, pauseMs: 0 },
-] as const;
+
+/** CPU time for one call, in microseconds. */
+type Cost = Readonly<Record<'leader' | 'voters', number>>;
+
+interface Load {
+  readonly name: string;
+  readonly callers: number;
+  readonly calls: number;
+  readonly call: (client: LockClient, name: string) => Promise<unknown>;
+}
+
+const lock: Load['call'] = (client, name) => client.withLock(name, () => {});
+const LOADS: readonly Load[] = [
+  {
+    name: 'withLock, 1 caller, pausing 50 ms',
+    callers: 1,
+    calls: 60,
+    call: (client, name) => lock(client, name).then(() => pause(50)),
+  },
+  { name: 'withLock, 1 caller', callers: 1, calls: 300, call: lock },
+  { name: 'withLock, 64 callers', callers: 64, calls: 10_000, call: lock },
+  { name: 'inspect, 1 caller', callers: 1, calls: 1000, call: (client, name) => client.inspect(name) },
+];
 
 /** Rejects if the fleet loses a record or a held lock, or if a handover fails. */
 export async function runFleet(context: Context, options: FleetOptions): Promise<Findings> {
@@ -48,7 +63,7 @@ export async function runFleet(context: Context, options: FleetOptions): Promise
     await step();
     note(`${what}, s`, (performance.now() - beganMs) / 1000);
   };
-  await withFleet(context, await bundleLibrary(), options, async (fleet, application) => {
+  await withFleet(context, options, async (fleet, application) => {
     const { client } = fleet;
     const runJobs = (job: () => void): Promise<void> =>
       repeat(records, 256, (index) => client.once(`order/${index}`, { key: 'charge', keep: '1d' }, job));
@@ -99,7 +114,7 @@ async function addInWaves(fleet: Fleet, count: number): Promise<void> {
 
 async function measureTicks(fleet: Fleet, { history }: Application): Promise<{ entries: number; cpuMs: number }> {
   const ticks = (): number => readHistory(history, 'tick').length;
-  const cpuMs = await leaderClock(fleet);
+  const cpuMs = await cpuClock(fleet, 'leader');
   const readAfter = async (count: number): Promise<{ index: number; cpuMs: number }> => {
     await waitUntil('ticks', () => ticks() >= count, DEADLINE_MS);
     await pause(500);
@@ -111,54 +126,69 @@ async function measureTicks(fleet: Fleet, { history }: Application): Promise<{ e
   return { entries: (after.index - before.index) / TICKS, cpuMs: (after.cpuMs - before.cpuMs) / TICKS };
 }
 
-/** Measures the leader's CPU time for a call, with six and with nine followers. The clusters take turns. */
+/**
+ * Measures the leader's CPU time for a call, with six and with nine followers. One cluster grows and shrinks, because
+ * separate leaders differ by more than three learners cost.
+ */
 export async function runLearners(context: Context, { repeats }: LearnersOptions): Promise<Findings> {
-  const current = await bundleLibrary();
-  const costsOf = (library: string, members: number): Promise<number[]> =>
-    withFleet(context, library, {}, async (fleet) => {
-      await fleet.add(members - 3);
-      const cpuMs = await leaderClock(fleet);
-      await lock(fleet.client, { callers: 4, calls: 6000, pauseMs: 0 });
-      const costs: number[] = [];
-      for (const load of LOADS) {
-        const beforeMs = cpuMs();
-        await lock(fleet.client, load);
-        costs.push((1000 * (cpuMs() - beforeMs)) / load.calls);
-      }
-      context.log(`${members - 1} followers: ${costs.map(formatCount).join(', ')} µs`);
-      return costs;
-    });
-  const rounds: Record<'released' | 'six' | 'nine', number[]>[] = [];
-  await withReleasedLibrary(BASELINE, async (released) => {
-    while (rounds.length < repeats)
-      rounds.push({
-        released: await costsOf(released, 7),
-        six: await costsOf(current, 7),
-        nine: await costsOf(current, 10),
-      });
+  const rounds: Record<'six' | 'nine', Cost[]>[] = [];
+  await withFleet(context, {}, async (fleet) => {
+    await fleet.add(4);
+    await measureCalls(context, fleet);
+    while (rounds.length < repeats) {
+      const six = await measureCalls(context, fleet);
+      await fleet.add(3);
+      rounds.push({ six, nine: await measureCalls(context, fleet) });
+      await fleet.stop(fleet.instances.slice(-3));
+    }
   });
   const rows = LOADS.map(({ name }, at) => {
-    const costOf = (cluster: keyof (typeof rounds)[number]): number =>
-      median(rounds.map((round) => round[cluster][at] as number));
-    const [released, six, nine] = [costOf('released'), costOf('six'), costOf('nine')];
-    return [name, ...[released, six, nine].map(formatCount), formatRatio(nine / six), formatRatio(nine / released)];
+    const pairs = rounds.map(({ six, nine }) => ({ six: six[at] as Cost, nine: nine[at] as Cost }));
+    const costs = [median(pairs.map(({ six }) => six.leader)), median(pairs.map(({ nine }) => nine.leader))];
+    const ratio = median(pairs.map(({ six, nine }) => nine.leader / six.leader));
+    const corrected = pairs.map(({ six, nine }) => nine.leader / six.leader / (nine.voters / six.voters));
+    const ratios = [ratio, median(corrected), Math.min(...corrected), Math.max(...corrected)];
+    return [name, ...costs.map(formatCount), ...ratios.map(formatRatio)];
   });
   const table = {
-    title: "CPU time of the leader's process for one withLock, in µs",
-    columns: ['load', `six followers, ${BASELINE}`, 'six', 'nine', 'nine / six', `nine / ${BASELINE}`],
+    title: "CPU time of the leader's process for one call, in µs",
+    columns: ['load', 'six followers', 'nine', 'nine / six', 'corrected', 'smallest', 'largest'],
     rows,
-    notes: [`Medians of ${repeats} warm clusters each. Two followers are voters. The time includes heartbeats.`],
+    notes: [
+      `Medians of ${repeats} rounds, in each of which one warm cluster has six followers and then nine. Ratios are taken within a round. Two followers are voters. The time includes heartbeats.`,
+      'Three more processes on the same cores slow every process down. The corrected ratio is divided by that of the two other voters, which send the learners no entries. The last two columns give its range.',
+    ],
   };
   return { title: 'The cost of learners', systems: [], tables: [table], charts: [], notes: [], data: rounds };
 }
 
-function withFleet<Result>(
+async function measureCalls(context: Context, fleet: Fleet): Promise<Cost[]> {
+  const [leaderMs, votersMs] = [await cpuClock(fleet, 'leader'), await cpuClock(fleet, 'follower')];
+  const run = ({ calls, callers, call }: Omit<Load, 'name'>): Promise<void> => {
+    const prefix = freshPrefix('learners');
+    return repeat(calls, callers, (index) => call(fleet.client, `${prefix}/${index}`));
+  };
+  // New learners must warm up first.
+  await run({ calls: 3000, callers: 16, call: lock });
+  const costs: Cost[] = [];
+  for (const load of LOADS) {
+    const before = { leader: leaderMs(), voters: votersMs() };
+    await run(load);
+    const perCall = (ms: number): number => (1000 * ms) / load.calls;
+    costs.push({ leader: perCall(leaderMs() - before.leader), voters: perCall(votersMs() - before.voters) });
+  }
+  context.log(
+    `${fleet.instances.length - 1} followers: ${costs.map(({ leader }) => formatCount(leader)).join(', ')} µs`,
+  );
+  return costs;
+}
+
+async function withFleet<Result>(
   { scratch }: Context,
-  library: string,
   { minVoters, sessionTtl }: Partial<FleetOptions>,
   use: (fleet: Fleet, application: Application) => Promise<Result>,
 ): Promise<Result> {
-  return withApplication(scratch, library, async (application) => {
+  return withApplication(scratch, await bundleLibrary(), async (application) => {
     const fleet = new Fleet(application, false, minVoters, sessionTtl && 1000 * sessionTtl);
     try {
       await fleet.create(3);
@@ -169,21 +199,11 @@ function withFleet<Result>(
   });
 }
 
-/** Resolves to a function that reads the CPU time of the current leader, in milliseconds. */
-async function leaderClock(fleet: Fleet): Promise<() => number> {
-  const [{ child }] = (await fleet.withRole('leader')) as [Instance];
-  return () => 1000 * (readProcessUsage(child.pid)?.cpuSeconds ?? Number.NaN);
-}
-
-function lock(
-  client: LockClient,
-  { calls, callers, pauseMs }: Record<'calls' | 'callers' | 'pauseMs', number>,
-): Promise<void> {
-  const prefix = freshPrefix('learners');
-  return repeat(calls, callers, async (index) => {
-    await client.withLock(`${prefix}/${index}`, () => {});
-    if (pauseMs > 0) await pause(pauseMs);
-  });
+/** Resolves to a function that reads the total CPU time of the instances that now have this role, in milliseconds. */
+async function cpuClock(fleet: Fleet, role: Role): Promise<() => number> {
+  const instances = await fleet.withRole(role);
+  return () =>
+    instances.reduce((sum, { child }) => sum + 1000 * (readProcessUsage(child.pid)?.cpuSeconds ?? Number.NaN), 0);
 }
 
 async function repeat(calls: number, callers: number, call: (index: number) => Promise<unknown>): Promise<void> {
