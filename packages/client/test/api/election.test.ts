@@ -104,12 +104,12 @@ test('a loop that retries election.run() after close() does not starve the event
   expect(loop.runs).toBe(1);
 });
 
-test('with the hot reloading example of the leader election guide, reloaded code leads only after the old code has stopped', async () => {
-  const guide = readFileSync(new URL('../../../../docs/guides/leader-election.md', import.meta.url), 'utf8');
-  const [, recipe] = /## Hot reloading.*?```js\n(.*?)```/s.exec(guide) ?? [];
+test('with the hot reloading example of the development guide, reloaded code leads only after the old code has stopped', async () => {
+  const guide = readFileSync(new URL('../../../../docs/guides/development.md', import.meta.url), 'utf8');
+  const [, recipe] = /## Hot reloading.*?```js\nimport .*?\n(.*?)```/s.exec(guide) ?? [];
   const { world, cluster } = await connected();
   const events: string[] = [];
-  const application = createContext({ connect: () => connecting(world, cluster) });
+  const application = createContext({ embed: () => connecting(world, cluster) });
   for (const version of [1, 2, 3]) {
     const tick = async (term: HeldLock) => {
       events.push(`${version} leads`);
