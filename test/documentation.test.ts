@@ -93,10 +93,16 @@ test('the performance figures in the README appear in the saved benchmark result
   expect(figures.length).toBeGreaterThan(10);
   const saved = found(textOf('bench/results/comparison.md'), /\| +([\d,]+)(?= \|)/g);
   expect(figures.filter((figure) => !saved.includes(figure))).toEqual([]);
-  const [standalone, embedded] = [/^\| lockd +\| +\d+ \| +([\d,]+)/gm, /^\| embedded +\| +\d+ \| +([\d,]+)/gm].flatMap(
-    (row) => found(textOf('bench/results/failover.md'), row),
-  );
-  expect(table).toContain(`[${embedded} ms, against ${standalone} ms](bench/results/failover.md)`);
+});
+
+test('each pause in the README appears in the result that it links to, with the version of that result', () => {
+  const rows = [...textOf('README.md').matchAll(/^\|(.*)\| \[([\d.]+)\]\((bench\/results\/.+)\) \|$/gm)];
+  expect(rows.length).toBeGreaterThan(5);
+  for (const [row, cells = '', version, path = ''] of rows) {
+    const saved = found(textOf(path), /\| +([\d,]+)(?= \|)/g);
+    expect(saved, row).toEqual(expect.arrayContaining(found(cells, /([\d,]+) ms/g)));
+    expect(textOf(path), row).toContain(`· lockd ${version} ·`);
+  }
 });
 
 test('docs/README.md links to every page under docs/', () => {
