@@ -1,6 +1,6 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -84,6 +84,27 @@ describe('the README and the guides, as written', () => {
     } finally {
       rmSync(file);
       rmSync(directory, { recursive: true });
+    }
+  }, 60_000);
+
+  test('the development guide’s test passes in parallel and again, and its reset deletes the data', async () => {
+    const dataDir = mkdtempSync(join(tmpdir(), 'lockd-embedded-'));
+    const [port] = await freePorts(1, new Random(process.pid * 41));
+    const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
+    const run = (containing: string, copies: number): Promise<unknown> => {
+      const snippet = block(readPage('docs/guides/development.md'), 'js', containing);
+      writeFileSync(file, snippet.replace(/(embed\(.*) \}\)/, `$1, ...${JSON.stringify({ port, dataDir })} })`));
+      expect(readFileSync(file, 'utf8')).toContain(dataDir);
+      return Promise.all(Array.from({ length: copies }, () => execute(process.execPath, [file])));
+    };
+    try {
+      await run('node:test', 3);
+      await run('node:test', 1);
+      await run('rm(dataDir', 1);
+      expect(existsSync(dataDir)).toBe(false);
+    } finally {
+      rmSync(file);
+      rmSync(dataDir, { recursive: true, force: true });
     }
   }, 60_000);
 

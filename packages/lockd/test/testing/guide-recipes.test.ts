@@ -54,7 +54,7 @@ test('the programs of the guides run without a warning', { tags: 'thorough' }, a
     const client = await cluster.connect();
     const running = run(code, {
       ...{ embed: () => client, connect: () => client, sleep: (ms: number) => cluster.sleep(ms) },
-      ...{ hostname: () => 'web-1', console: { log() {} }, process: { argv: [], env: {}, once() {} } },
+      ...{ hostname: () => 'web-1', console: { log() {} }, process: { argv: [], env: {}, on() {} } },
     }).catch((error: unknown) => {
       // Some programs wait for a second process until their client closes.
       if (!(error instanceof LockdError && error.code === 'LOCKD_CLOSED')) throw error;
@@ -163,4 +163,29 @@ test('the recipe for a busy lock hides neither the timeout of an inner lock nor 
   await cluster.killLeader();
   await cluster.killLeader();
   await expect(report()).rejects.toMatchObject({ cause: { code: 'LOCKD_NO_QUORUM' } });
+});
+
+test('calls fail in an outage as the guide to connecting states', { tags: 'thorough' }, async () => {
+  await using cluster = await testCluster();
+  const [client, holder] = await twoClients(cluster);
+  const codesOf = (call: Promise<unknown>) =>
+    call.catch(({ code, cause }: LockdError) => (cause instanceof LockdError ? [code, cause.code] : [code]));
+  await holder.acquire('report');
+  const queued = codesOf(client.acquire('report'));
+  await cluster.advance('1s');
+  await cluster.killLeader();
+  await cluster.killLeader();
+  const later = [
+    client.tryLock('report'),
+    client.acquire('report'),
+    client.acquire('report', { wait: '5m', timeout: '2s' }),
+    client.keyed.acquire('report', { lease: '1m' }),
+  ];
+  expect(await cluster.advanceUntil(Promise.all([queued, ...later.map(codesOf)]))).toEqual([
+    ['LOCKD_SESSION_EXPIRED'],
+    ['LOCKD_NO_QUORUM'],
+    ['LOCKD_WAIT_TIMEOUT', 'LOCKD_NO_QUORUM'],
+    ['LOCKD_NO_QUORUM'],
+    ['LOCKD_NO_QUORUM'],
+  ]);
 });
