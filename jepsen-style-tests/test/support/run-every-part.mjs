@@ -4,8 +4,11 @@ import { register } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 
 const MODULES = ['/lockd/dist/node/turn.js', '/lockd/dist/requests/requests.js', '/raft/dist/node/turn-loop.js'];
-/** Matches `part.hasWork`, and `part.hasWork(arguments)`. */
-const CONDITION = /[\w.#]+\.hasWork\b(?:\([^()]*\))?/g;
+/**
+ * Matches `part.hasWork` and `part.hasWork(arguments)` in the condition of an `if` or a `while`. Elsewhere it decides
+ * whether an idle node takes a turn at all, which does change the trace.
+ */
+const CONDITION = /(?<=\b(?:if|while) \(.*)[\w.#]+\.hasWork\b(?:\([^()]*\))?/g;
 
 // Node loads this file again in its thread for module hooks.
 if (isMainThread) register(import.meta.url);

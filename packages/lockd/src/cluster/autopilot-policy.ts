@@ -1,5 +1,4 @@
 import type { NodeId } from '@lockd/raft';
-import { STALL_REPORT_MS } from '@lockd/raft/node';
 import { type Located, machineWithQuorum, mostSpread, spreadsAsWell } from './failure-domains.ts';
 
 /** Limits and timeouts of the autopilot, which adds, promotes and removes members. Durations are in milliseconds. */
@@ -24,6 +23,8 @@ export const AUTOPILOT = {
    * members without end.
    */
   maxMembers: 32,
+  /** A member that has stored no new entry for this long is not healthy. Busy disks pause for less. */
+  stalledMs: 2000,
   /** A voter counts as failed once it has been unresponsive, or its disk stalled or full, for this long. */
   failedAfterMs: 5000,
   /**
@@ -373,8 +374,8 @@ function hasFailed({ silentMs, stalledMs, diskFullMs }: MemberView): boolean {
 
 /** Whether stalled writes keep the voters from committing. A leader outlasts that, unlike a silent quorum. */
 function isQuorumStalled(voters: readonly MemberView[]): boolean {
-  const storing = voters.filter(({ silentMs, stalledMs }) => Math.max(silentMs, stalledMs) < STALL_REPORT_MS);
-  return storing.length <= voters.length / 2 && voters.some(({ stalledMs }) => stalledMs >= STALL_REPORT_MS);
+  const storing = voters.filter(({ silentMs, stalledMs }) => Math.max(silentMs, stalledMs) < AUTOPILOT.stalledMs);
+  return storing.length <= voters.length / 2 && voters.some(({ stalledMs }) => stalledMs >= AUTOPILOT.stalledMs);
 }
 
 function countsTowardSize(member: MemberView): boolean {

@@ -1,5 +1,5 @@
 import { type ConfigurationChange, membersOf, type NodeId } from '@lockd/raft';
-import { type MemberAddress, type OpenDriver, STALL_REPORT_MS } from '@lockd/raft/node';
+import type { MemberAddress, OpenDriver } from '@lockd/raft/node';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { NodeVersion } from '../peers/node-version.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
@@ -158,7 +158,7 @@ export class Autopilot {
     const version = transport.versionOf(name);
     const isLoading = state === 'snapshot' && version !== undefined;
     const silentMs = isLoading ? 0 : clock.nowMs() - lastHeardMs;
-    const isResponsive = version !== undefined && silentMs < electionTimeoutMs && stalledMs < STALL_REPORT_MS;
+    const isResponsive = version !== undefined && silentMs < electionTimeoutMs && stalledMs < AUTOPILOT.stalledMs;
     const neededIndex = Math.max(
       this.#firstSeen.get(name)?.index ?? 0,
       commitIndex - OPERATION_LIMITS.promoteLagEntries,
