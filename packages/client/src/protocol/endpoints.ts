@@ -49,7 +49,8 @@ const TLS_FAILURES: readonly (readonly [TlsFailure, RegExp])[] = [
 /** Classifies a failed handshake by its code, or else by its message: `EPROTO` covers many errors of OpenSSL. */
 export function tlsFailureOf({ code = '', message }: SocketError): TlsFailure | undefined {
   const failureIn = (text: string) => TLS_FAILURES.find(([, pattern]) => pattern.test(text))?.[0];
-  const failure = failureIn(code) ?? failureIn(message);
+  // The message of any other system error has a host name or a path, such as `concert-1`.
+  const failure = failureIn(code) ?? (/^E(?!PROTO$|RR_)/.test(code) ? undefined : failureIn(message));
   return failure === 'reset' && message === 'socket hang up' ? 'hang-up' : failure;
 }
 

@@ -21,6 +21,14 @@ test('a code wins over a hint that was added to the message', () => {
   expect(tlsFailureOf({ code: 'EPIPE', message: 'it may not accept the certificate' })).toBe('reset');
 });
 
+test.each([
+  ['ENOTFOUND', 'getaddrinfo ENOTFOUND concert-1'],
+  ['EAI_AGAIN', 'getaddrinfo EAI_AGAIN alerts.example'],
+  ['ENOENT', 'connect ENOENT /srv/self-signed-certs/socket'],
+])('%s is no TLS failure, whatever name its message has', (code, message) => {
+  expect(tlsFailureOf({ code, message })).toBeUndefined();
+});
+
 test('tlsProblem accepts an error, or only its message', () => {
   for (const given of ['socket hang up', { code: 'ECONNRESET', message: 'socket hang up' }])
     expect(tlsProblem(given, 'ws://a')).toContain('try wss://');
