@@ -5,6 +5,7 @@ const plain = (name: string): string => name.toLowerCase().replace(/[-_]/g, '');
 
 /** Returns the name for a "did you mean": the first of `known` that fits the earliest rule. */
 export function meantName(typed: string, known: readonly string[], ...rules: Rule[]): string | undefined {
+  if (plain(typed) === '') return undefined;
   return rules.flatMap((fits) => known.filter((name) => fits(plain(typed), plain(name))))[0];
 }
 

@@ -67,7 +67,7 @@ test('an --initial-cluster list with two million spaces is parsed without hangin
 });
 
 test('createNode() warns about unknown options, and suggests the correct name', async () => {
-  const wrong = { electionTimeout: 500, onFatal: 1, zebra: true, dataDir: '' };
+  const wrong = { electionTimeout: 500, onFatal: 1, zebra: true, _: [], dataDir: '' };
   await expect(createNode({ ...CONFIGURATION, ...wrong }, { thread: 'main' as 'own' })).rejects.toThrow(
     '`dataDir` is empty',
   );
@@ -76,6 +76,7 @@ test('createNode() warns about unknown options, and suggests the correct name', 
     '`createNode` has no setting `electionTimeout`: did you mean `electionTimeoutMs`?',
     '`createNode` has no setting `onFatal`: pass it in the second argument',
     '`createNode` has no setting `zebra`',
+    '`createNode` has no setting `_`',
   ]);
 });
 
