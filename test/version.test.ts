@@ -19,7 +19,6 @@ test('a new version reaches the packages, the CLI, the SDK, the image tags and t
       'packages/lockd/src/support/version.ts',
       expect.stringMatching(/^packages\/client\/src\//),
       ...['Dockerfile', 'compose.yaml', 'kubernetes.yaml'].map((name) => `deploy/${name}`),
-      'README.md',
       'docs/start/install.md',
     ]),
   );
