@@ -1,5 +1,5 @@
 import { isRetryable } from './errors.ts';
-import { type Borrowed, endedEarlyError, otherPoolError, rolledBackError } from './transaction.ts';
+import { type Borrowed, endedEarlyError, ignore, otherPoolError, rolledBackError } from './transaction.ts';
 
 interface Pool {
   readonly promise?: unknown;
@@ -7,7 +7,7 @@ interface Pool {
 }
 
 interface PoolConnection {
-  query(sql: string, values?: string[]): Promise<unknown>;
+  query(sql: string | object, values?: string[]): Promise<unknown>;
   on(event: 'error', listener: () => void): unknown;
   off(event: 'error', listener: () => void): unknown;
   release(): void;
@@ -15,19 +15,14 @@ interface PoolConnection {
 }
 
 const NEEDS_POOL = "of sqlFence('mysql') needs a pool of mysql2/promise, or pool.promise() of mysql2";
-/** The methods of a connection or a prepared statement that can end a transaction. */
-const SENDERS: ReadonlySet<PropertyKey> = new Set([
-  'query',
-  'execute',
-  'prepare',
-  'beginTransaction',
-  'commit',
-  'rollback',
-  'reset',
-  'changeUser',
-]);
+/** The methods of a connection or a prepared statement that send the application's SQL. */
+const SENDERS: ReadonlySet<PropertyKey> = new Set(['query', 'execute', 'prepare']);
+const ENDERS: ReadonlySet<PropertyKey> = new Set(['beginTransaction', 'commit', 'rollback', 'reset', 'changeUser']);
 /** The protocol's flag SERVER_STATUS_IN_TRANS. */
 const IN_TRANSACTION = 1;
+/** Identifies the guard's transaction. The flag cannot, because BEGIN and ROLLBACK AND CHAIN start another at once. */
+const SAVEPOINT = 'SAVEPOINT lockd_fence';
+const NO_SUCH_SAVEPOINT = 1305;
 
 export async function borrowFromMysql(given: unknown, lockName: string): Promise<Borrowed> {
   const pool = given as Pool | undefined;
@@ -55,6 +50,8 @@ class MysqlTransaction implements Borrowed {
   #refusal: (() => Error) | undefined;
   /** Whether the application has the callback connection, whose statements do not pass through this class. */
   #isBypassed = false;
+  /** A statement that returns only rows cannot have started another transaction. */
+  #hasOnlyRows = true;
 
   constructor(connection: PoolConnection, lockName: string) {
     this.#own = connection;
@@ -63,16 +60,20 @@ class MysqlTransaction implements Borrowed {
     connection.on('error', ignore);
   }
 
-  readonly query: Borrowed['query'] = (sql, values) => this.#own.query(sql, values);
+  /** The guard needs its rows as plain objects, whatever the pool's settings are. */
+  readonly query: Borrowed['query'] = (sql, values) =>
+    this.#own.query({ sql, rowsAsArray: false, nestTables: false }, values);
 
   async begin(): Promise<void> {
     // The package mariadb has a pool of the same shape, but other results.
     if (!Array.isArray(await this.#own.query('BEGIN'))) throw otherPoolError(NEEDS_POOL);
+    await this.#own.query(SAVEPOINT);
   }
 
   commit(): Promise<void> {
     return this.#whileOpen(async () => {
       this.#end();
+      if (this.#isBypassed || !this.#hasOnlyRows) await this.#checkSavepoint();
       await this.#own.query('COMMIT');
     });
   }
@@ -91,6 +92,8 @@ class MysqlTransaction implements Borrowed {
 
   #watched<Target extends object>(target: Target): Target {
     const get = (_: Target, key: PropertyKey): unknown => {
+      if (key === 'release' || key === 'end') return ignore;
+      if (ENDERS.has(key)) return () => this.#whileOpen(() => this.#refuseToEnd());
       const member: unknown = Reflect.get(target, key);
       this.#isBypassed ||= key === 'connection';
       if (typeof member !== 'function' || !SENDERS.has(key)) return member;
@@ -117,19 +120,33 @@ class MysqlTransaction implements Borrowed {
   async #send(statement: () => unknown): Promise<unknown> {
     try {
       const result = await statement();
-      if (!Array.isArray(result)) await this.#askServer();
-      else if (reportsEnd(result)) this.#end();
+      // The result of `prepare` is no array.
+      const headers = Array.isArray(result) ? headersOf(result) : [];
+      this.#hasOnlyRows &&= headers.length === 0;
+      if (headers.some(reportsEnd)) this.#end();
       return result;
     } catch (error) {
+      this.#hasOnlyRows = false;
       // Which errors end a transaction depends on the server and its settings. A duplicate key does not.
       await this.#askServer(error);
       throw error;
     }
   }
 
+  #refuseToEnd(): never {
+    this.#end();
+    throw endedEarlyError(this.#lockName);
+  }
+
+  async #checkSavepoint(): Promise<void> {
+    await this.#own.query(`RELEASE ${SAVEPOINT}`).catch((error: Error & { readonly errno?: unknown }) => {
+      throw error.errno === NO_SUCH_SAVEPOINT ? endedEarlyError(this.#lockName) : error;
+    });
+  }
+
   async #askServer(cause?: unknown): Promise<void> {
     try {
-      if (reportsEnd((await this.#own.query('DO 0')) as unknown[])) this.#end(cause);
+      if (headersOf((await this.#own.query('DO 0')) as unknown[]).some(reportsEnd)) this.#end(cause);
     } catch (error) {
       this.#refusal ??= () => (cause ?? error) as Error;
     }
@@ -141,11 +158,14 @@ class MysqlTransaction implements Borrowed {
 }
 
 /** A result without fields has the server's status. A procedure, or a text with several statements, has many results. */
-function reportsEnd([result, fields]: readonly unknown[]): boolean {
-  const headers = Array.isArray(fields)
+function headersOf([result, fields]: readonly unknown[]): readonly unknown[] {
+  return Array.isArray(fields)
     ? fields.flatMap((own, index) => (own === undefined ? [(result as unknown[])[index]] : []))
     : [result].flat();
-  return headers.some((header) => ((header as { readonly serverStatus: number }).serverStatus & IN_TRANSACTION) === 0);
+}
+
+function reportsEnd(header: unknown): boolean {
+  return ((header as { readonly serverStatus: number }).serverStatus & IN_TRANSACTION) === 0;
 }
 
 /** mysql2 reads the values of a query at once, so the caller may reuse their array or object. */
@@ -153,5 +173,3 @@ function shallowCopy(value: unknown): unknown {
   if (Array.isArray(value)) return [...(value as unknown[])];
   return value?.constructor === Object ? { ...value } : value;
 }
-
-function ignore(): void {}

@@ -1,68 +1,144 @@
-import { type Borrowed, endedEarlyError, otherPoolError, rolledBackError } from './transaction.ts';
+import { TRANSACTION_ID } from './statements.ts';
+import { type Borrowed, endedEarlyError, ignore, otherPoolError, rolledBackError } from './transaction.ts';
 
 interface Pool {
   readonly totalCount?: unknown;
   connect?(): Promise<PoolClient>;
 }
 
-type Listener = (event: { readonly code?: unknown }) => void;
+interface Result {
+  readonly command?: string;
+  readonly rows: readonly { readonly txid?: unknown }[];
+}
 
 interface PoolClient {
-  query(sql: string, values?: string[]): Promise<{ readonly command?: string }>;
+  query(...args: unknown[]): Promise<Result>;
   /** Older versions of pg lack this method. */
   getTransactionStatus?(): string | null;
-  on(event: string, listener: Listener): unknown;
-  off(event: string, listener: Listener): unknown;
+  on(event: 'error', listener: () => void): unknown;
+  off(event: 'error', listener: () => void): unknown;
   release(isBroken: boolean): void;
 }
 
-/** The code of PostgreSQL's warning for a COMMIT outside a transaction, which otherwise succeeds. */
-const NO_ACTIVE_TRANSACTION = '25P01';
+/** The code of each statement's error after the one that has aborted the transaction. */
+const ABORTED = '25P02';
 const IDLE = 'I';
+/** The server's tags for the commands that can end a transaction. A return to a savepoint is a ROLLBACK too. */
+const ENDING_TAGS: ReadonlySet<unknown> = new Set(['COMMIT', 'ROLLBACK', 'PREPARE']);
 
 export async function borrowFromPg(given: unknown, lockName: string): Promise<Borrowed> {
   const pool = given as Pool | undefined;
   // A pg.Client has `connect` too.
   if (typeof pool?.connect !== 'function' || typeof pool.totalCount !== 'number')
     throw otherPoolError("of sqlFence('postgresql') needs a Pool of pg");
-  const client = await pool.connect();
-  let isOpen = false;
-  let hasEndedEarly = false;
-  const listeners = Object.entries<Listener>({
+  return new PgTransaction(await pool.connect(), lockName);
+}
+
+/**
+ * PostgreSQL accepts a COMMIT in an aborted transaction, in a later one, and outside any. So unless every statement is
+ * known to have continued the guard's transaction, the transaction ID is compared first.
+ */
+class PgTransaction implements Borrowed {
+  readonly connection: PoolClient;
+  readonly #own: PoolClient;
+  readonly #lockName: string;
+  #guardedId: unknown;
+  #isOpen = true;
+  /** The number of statements that are running or have failed. */
+  #unconfirmed = 0;
+  /** Whether a statement had one of `ENDING_TAGS`, or a result that does not pass through this class. */
+  #mayHaveEnded = false;
+  #abortCause: unknown;
+
+  constructor(client: PoolClient, lockName: string) {
+    this.#own = client;
+    this.#lockName = lockName;
+    const query = (...args: unknown[]): unknown => this.#send(args);
+    this.connection = new Proxy(client, {
+      get(_, key): unknown {
+        if (key === 'query') return query;
+        return key === 'release' ? ignore : Reflect.get(client, key);
+      },
+    });
     // Without a listener, a lost connection would crash the process. The next statement reports it.
-    error() {},
-    drain() {
-      hasEndedEarly ||= isOpen && client.getTransactionStatus?.() === IDLE;
-    },
-    notice({ code }) {
-      hasEndedEarly ||= code === NO_ACTIVE_TRANSACTION;
-    },
-  });
-  const checkNotEnded = (): void => {
-    if (hasEndedEarly) throw endedEarlyError(lockName);
+    client.on('error', ignore);
+  }
+
+  readonly query: Borrowed['query'] = async (sql, values) => {
+    const result = await this.#own.query(sql, values);
+    this.#guardedId ??= result.rows[0]?.txid;
+    return result;
   };
-  for (const [event, listener] of listeners) client.on(event, listener);
-  return {
-    connection: client,
-    query: (sql, values) => client.query(sql, values),
-    async begin() {
-      await client.query('BEGIN');
-      isOpen = true;
-    },
-    async commit() {
-      // A transaction that the function has begun since then has no guard.
-      checkNotEnded();
-      isOpen = false;
-      const { command } = await client.query('COMMIT');
-      checkNotEnded();
-      if (command === 'ROLLBACK') throw rolledBackError(lockName);
-    },
-    async rollBack() {
-      await client.query('ROLLBACK');
-    },
-    release(isBroken) {
-      for (const [event, listener] of listeners) client.off(event, listener);
-      client.release(isBroken);
-    },
-  };
+
+  async begin(): Promise<void> {
+    await this.#own.query('BEGIN');
+  }
+
+  async commit(): Promise<void> {
+    this.#isOpen = false;
+    if (this.#mayHaveEnded || this.#unconfirmed > 0) await this.#checkId();
+    const { command } = await this.#own.query('COMMIT');
+    if (command === 'ROLLBACK') throw this.#abortedError();
+  }
+
+  async rollBack(): Promise<void> {
+    this.#isOpen = false;
+    await this.#own.query('ROLLBACK');
+  }
+
+  release(isBroken: boolean): void {
+    this.#own.off('error', ignore);
+    this.#own.release(isBroken);
+  }
+
+  #send(args: unknown[]): unknown {
+    // A late statement, as from the other branch of a failed Promise.all, would commit alone or join another transaction.
+    if (!this.#isOpen || this.#own.getTransactionStatus?.() === IDLE)
+      return refuse(args, endedEarlyError(this.#lockName));
+    const sent = this.#own.query(...args);
+    if (typeof sent?.then === 'function') return this.#observe(sent);
+    // The statement has a callback, or is a cursor or a stream.
+    this.#mayHaveEnded = true;
+    return sent;
+  }
+
+  async #observe(sent: Promise<Result | Result[]>): Promise<unknown> {
+    this.#unconfirmed += 1;
+    try {
+      const result = await sent;
+      this.#mayHaveEnded ||= [result].flat().some(({ command }) => ENDING_TAGS.has(command));
+      this.#unconfirmed -= 1;
+      return result;
+    } catch (error) {
+      if (!isAborted(error)) this.#abortCause = error;
+      throw error;
+    }
+  }
+
+  async #checkId(): Promise<void> {
+    const { rows } = await this.#own.query(TRANSACTION_ID).catch((error: unknown) => {
+      throw isAborted(error) ? this.#abortedError() : error;
+    });
+    if (rows[0]?.txid !== this.#guardedId) throw endedEarlyError(this.#lockName);
+  }
+
+  /** An aborted transaction does not return its ID, so it may be a later one than the guard's. */
+  #abortedError(): Error {
+    return this.#mayHaveEnded ? endedEarlyError(this.#lockName) : rolledBackError(this.#lockName, this.#abortCause);
+  }
+}
+
+function isAborted(error: unknown): boolean {
+  return (error as { readonly code?: unknown } | undefined)?.code === ABORTED;
+}
+
+/** Reports `error` in the way that the form of the call expects. */
+function refuse(args: readonly unknown[], error: Error): Promise<never> | undefined {
+  // The caller of a cursor or a stream expects that object as the result.
+  if (typeof (args[0] as { readonly submit?: unknown } | undefined)?.submit === 'function') throw error;
+  const refusal = Promise.reject(error);
+  const callback = args.at(-1);
+  if (typeof callback !== 'function') return refusal;
+  refusal.catch(callback as (error: unknown) => void);
+  return undefined;
 }

@@ -37,6 +37,9 @@ export interface Statements {
 /** Matches the error that PostgreSQL's statement causes for a stale token. Rows are counted from 1. */
 export const STALE_ROW: RegExp = /lockd: stale fencing token, row (?<position>\d+) has seen (?<highest>\d+)/;
 
+/** For PostgreSQL. */
+export const TRANSACTION_ID = 'SELECT CAST(txid_current() AS text) AS txid';
+
 export const STATEMENTS: Readonly<Record<SqlDialect, (table: string) => Statements>> = {
   postgresql: (table) => ({
     createTable: `CREATE TABLE IF NOT EXISTS ${table} (
@@ -72,7 +75,7 @@ SELECT CAST(max(token) AS text) AS token, CAST(txid_current() AS text) AS txid,
         returnsToken: true,
       },
     ],
-    transactionId: { sql: 'SELECT CAST(txid_current() AS text) AS txid', values: [] },
+    transactionId: { sql: TRANSACTION_ID, values: [] },
   }),
 
   mysql: (table) => ({

@@ -9,7 +9,7 @@ export type FencePool<Connection> =
 
 /** A connection that was borrowed for one transaction. */
 export interface Borrowed {
-  /** The argument of the application's function. */
+  /** The argument of the application's function. It refuses statements after the end, and ignores `release()`. */
   readonly connection: unknown;
   readonly query: (sql: string, values: string[]) => Promise<unknown>;
   begin(): Promise<void>;
@@ -36,6 +36,8 @@ export async function runTransaction<Value>(borrowed: Borrowed, work: () => Prom
   }
 }
 
+export function ignore(): void {}
+
 export function otherPoolError(problem: string): LockdError {
   return invalid(
     `transaction(pool, lock, fn) ${problem}. With anything else, such as an ORM or a single connection, begin the transaction yourself, and call \`guard\` in it`,
@@ -53,7 +55,7 @@ export function rolledBackError(lockName: string, cause?: unknown): LockdError {
 export function endedEarlyError(lockName: string, cause?: unknown): LockdError {
   return new LockdError(
     'LOCKD_INVALID',
-    `the transaction of lock ${JSON.stringify(lockName)} has ended before its function, so only a part of the work may be committed: await each statement, rethrow its error, and send no COMMIT, ROLLBACK or, in MySQL, schema change. To control the transaction yourself, use \`guard\``,
+    `the transaction of lock ${JSON.stringify(lockName)} has ended before its function, so only a part of the work may be committed: await each statement, rethrow its error, and send no BEGIN, COMMIT, ROLLBACK or, in MySQL, schema change. To control the transaction yourself, use \`guard\``,
     { retryable: false, outcome: 'unknown', cause },
   );
 }

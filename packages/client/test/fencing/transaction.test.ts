@@ -7,6 +7,7 @@ import { type Database, openDatabase, rowsOf, SERVERS, type Session } from './da
 
 interface Connection {
   query(sql: string): Promise<unknown>;
+  release(): void;
 }
 
 const lock = { name: 'seat', token: 7 };
@@ -98,16 +99,21 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     expect(await sales()).toEqual([1, 2]);
   });
 
-  test.each([[['ROLLBACK']], [['ROLLBACK', 'BEGIN', add(2)]], [['SELECT 1; ROLLBACK']], [[`${add(2)}; ROLLBACK`]]])(
-    'it rejects after the function has sent %j',
-    async (statements) => {
-      const result = run(async (db) => {
-        for (const sql of [add(1), ...statements]) await db.query(sql).catch(ignore);
-      });
-      await expect(result).rejects.toMatchObject({ code: 'LOCKD_INVALID', outcome: 'unknown' });
-      expect(await sales()).toEqual([]);
-    },
-  );
+  test.each([
+    [['ROLLBACK']],
+    [['ROLLBACK', add(2)]],
+    [['ROLLBACK AND CHAIN', add(2)]],
+    [['ROLLBACK; BEGIN', add(2)]],
+    [['ROLLBACK', 'BEGIN', add(2)]],
+    [['SELECT 1; ROLLBACK']],
+    [[`${add(2)}; ROLLBACK`]],
+  ])('it rejects after the function has sent %j', async (statements) => {
+    const result = run(async (db) => {
+      for (const sql of [add(1), ...statements]) await db.query(sql).catch(ignore);
+    });
+    await expect(result).rejects.toMatchObject({ code: 'LOCKD_INVALID', outcome: 'unknown' });
+    expect(await sales()).toEqual([]);
+  });
 
   test('it rejects after a ROLLBACK that was not awaited', async () => {
     await expect(run((db) => void db.query('ROLLBACK'))).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
@@ -134,7 +140,74 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     expect(await countListeners()).toEqual(await countListeners());
   });
 
+  test('a statement that comes after the rollback is refused', async () => {
+    let kept: Connection | undefined;
+    await run((db) => {
+      kept = db;
+      throw new Error('another branch has failed');
+    }).catch(ignore);
+    await expect(kept?.query(add(1))).rejects.toThrow('await each statement');
+    expect(await sales()).toEqual([]);
+  });
+
+  test('release() in the function does not pass the open transaction to the next borrower', async () => {
+    let next: unknown;
+    await run(async (db) => {
+      await db.query(add(1));
+      next = (pool as Pick<Connection, 'query'>).query('ROLLBACK');
+      db.release();
+      for (const id of [2, 3]) await db.query(add(id));
+    });
+    await next;
+    expect(await sales()).toEqual([1, 2, 3]);
+  });
+
+  describe.each(isPg ? ['pg'] : [])('with %s', () => {
+    test('a caught deadlock is retryable, unless a part of the work is committed', async () => {
+      const deadlock = 'DO $$ BEGIN RAISE deadlock_detected; END $$';
+      const after = (first: string) =>
+        run(async (db) => {
+          for (const sql of [first, deadlock, add(2)]) await db.query(sql).catch(ignore);
+        }).catch(isRetryable);
+      expect([await after(add(1)), await after('COMMIT AND CHAIN')]).toEqual([true, false]);
+    });
+
+    test('statements with a callback are checked and refused too', async () => {
+      const send = (db: unknown, sql: string) => new Promise((done) => (db as pg.PoolClient).query(sql, done));
+      await expect(run((db) => send(db, 'ROLLBACK AND CHAIN'))).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+      const kept = (await run((db) => send(db, add(1)).then(() => db))) as pg.PoolClient;
+      expect(await send(kept, add(2))).toMatchObject({ code: 'LOCKD_INVALID' });
+      expect(() => kept.query(new pg.Query(add(3)))).toThrow('await each statement');
+      expect(await sales()).toEqual([1]);
+    });
+  });
+
   if (isPg) return;
+
+  test.each<[string, (db: mysql.PoolConnection) => Promise<unknown>, number[]]>([
+    ['BEGIN, which commits implicitly', (db) => db.query('BEGIN'), [1]],
+    ['a schema change', (db) => db.query('DROP TABLE IF EXISTS absent'), [1]],
+    ['beginTransaction()', (db) => db.beginTransaction(), []],
+    ['commit()', (db) => db.commit(), []],
+  ])('after %s, it rejects, and commits no further statement', async (_, end, committed) => {
+    const result = fence.transaction(pool as mysql.Pool, lock, async (db) => {
+      await db.query(add(1));
+      await end(db).catch(ignore);
+      await db.query(add(2)).catch(ignore);
+    });
+    await expect(result).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+    expect(await sales()).toEqual(committed);
+  });
+
+  test.each([
+    [{ rowsAsArray: true }, [1]],
+    [{ nestTables: true }, { '': { n: 1 } }],
+  ])('it works on a pool with %j', async (settings, row) => {
+    const own = mysql.createPool({ socketPath: database.place, user: 'root', database: 'test', ...settings });
+    const [rows] = await fence.transaction(own, lock, (db) => db.query('SELECT 1 AS n'));
+    await own.end();
+    expect(rows).toEqual([row]);
+  });
 
   /** `take(2)` in `fn` ends in a deadlock. MySQL rolls back the transaction that has changed fewer rows. */
   async function withDeadlock(fn: (db: mysql.PoolConnection) => Promise<unknown>): Promise<unknown> {
