@@ -6,7 +6,7 @@ export const WARNINGS = {
   // Calls
   LOCKD_INVALID: {
     meaning:
-      'A call has a mistake that does not make it fail: an unknown option or event, a suspicious `key`, a guard outside a transaction, a dropped lock object, or a listener or `tracer` that throws.',
+      'A call has a mistake that does not make it fail: an unknown option or event, a suspicious `key`, a guard outside a transaction, a dropped lock object, or a listener, `log` or `tracer` that throws.',
     cure: 'Change the call that the message names.',
   },
   LOCKD_AMBIGUOUS_DURATION: {

@@ -210,6 +210,18 @@ test('a warning skips the console and the logger of a failed call, and survives 
   expect([onConsole, ofFailedCall.warn, working.warn].map(({ mock }) => mock.calls.length)).toEqual([0, 0, 1]);
 });
 
+test("a logger that fails on the instance's lines causes one warning, and no error", async () => {
+  const warnings = processWarnings();
+  instance.metrics = () => Promise.reject(new Error('why'));
+  const failures: (() => unknown)[] = [() => expect.unreachable(), () => Promise.reject(new Error('full'))];
+  for (const fail of failures) {
+    const client = await open({ log: { ...silentLogger, info: fail, warn: fail } });
+    await client.cluster.metrics();
+    await client.close();
+  }
+  expect(warnings).toEqual([including('`log` threw an error')]);
+});
+
 test('concurrent calls of metrics() share a read, a failure gives one series, and a closed client none', async () => {
   const log = recordingLogger();
   instance.metrics = vi.fn<() => Promise<string>>().mockResolvedValueOnce('text').mockRejectedValue(new Error('why'));

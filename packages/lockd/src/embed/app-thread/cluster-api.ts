@@ -3,7 +3,6 @@ import { DURATION_UNITS, durationMs, LIMITS, thrownText, warn } from '@lockd/cli
 import { type Clock, pause } from '../../support/clock.ts';
 import { type Logger } from '../../support/log.ts';
 import type { InitRequest, InitResult } from '../discovery/init.ts';
-import { ignoreFailure } from './logged-warnings.ts';
 import type { Instance, InstanceReference, InstanceStatus, SettledState } from './shared-instance.ts';
 import { NO_SESSION } from './shared-instance.ts';
 
@@ -180,7 +179,7 @@ export function clusterOf(
     } catch (error) {
       if (isClosing()) return '';
       // Not a warning, because this is normal while another process takes the instance over.
-      ignoreFailure(() => log?.info('cannot read the metrics', { reason: thrownText(error) }));
+      log?.info('cannot read the metrics', { reason: thrownText(error) });
       return NOT_READY_METRIC;
     }
   };

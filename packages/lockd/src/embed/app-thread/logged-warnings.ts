@@ -1,5 +1,6 @@
 import { onWarning } from '@lockd/client/internal';
-import type { Logger } from '../../support/log.ts';
+import { thrownText, warnOnce } from '@lockd/client/protocol';
+import { type Logger, loggerOf } from '../../support/log.ts';
 import { adaptLogger } from '../../support/log-adapter.ts';
 
 /** By the logger as it was given, so that one which several clients share gets each warning once. */
@@ -11,7 +12,7 @@ export function logWarnings(log: Logger | undefined): () => void {
   if (log === undefined || log === console) return () => {};
   const subscription = subscriptions.get(log) ?? {
     clients: new Set(),
-    cancel: onWarning((code, text) => ignoreFailure(() => adaptLogger(log).warn(text, { code }))),
+    cancel: onWarning((code, text) => void attempt(() => adaptLogger(log).warn(text, { code })).catch(() => {})),
   };
   const client = Symbol();
   subscription.clients.add(client);
@@ -23,7 +24,20 @@ export function logWarnings(log: Logger | undefined): () => void {
   };
 }
 
+/** Adapts the application's logger, so that its failure neither crashes the process nor interrupts a takeover. */
+export function safeLogger(given: Logger): Logger {
+  const log = adaptLogger(given);
+  return loggerOf((level, message, fields) => {
+    attempt(() => (fields === undefined ? log[level](message) : log[level](message, fields))).catch(
+      (error: unknown) => {
+        const problem = '`log` threw an error, so log lines are missing. Locks and jobs are not affected';
+        warnOnce('LOCKD_INVALID', problem, problem, thrownText(error, 'stack'));
+      },
+    );
+  });
+}
+
 /** Calls the application's logger at once. It may throw, or return a promise that rejects. */
-export function ignoreFailure(write: () => unknown): void {
-  new Promise((resolve) => resolve(write())).catch(() => {});
+function attempt(write: () => unknown): Promise<unknown> {
+  return new Promise((resolve) => resolve(write()));
 }

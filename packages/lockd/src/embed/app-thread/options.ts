@@ -9,9 +9,9 @@ import { ConfigurationError } from '../../config/config.ts';
 import { newPathProblem } from '../../config/new-path.ts';
 import type { EmbedNodeSettings } from '../../node/environment.ts';
 import { LOG_LEVELS, type Logger } from '../../support/log.ts';
-import { adaptLogger } from '../../support/log-adapter.ts';
 import { type Peers, parseAddress, parsePeers, THIS_MACHINE } from '../discovery/peers.ts';
 import { defaultDataDir } from './directory.ts';
+import { safeLogger } from './logged-warnings.ts';
 
 /** Options of `connect` that `embed` sets itself. */
 const TARGET_OPTIONS = [
@@ -204,7 +204,7 @@ export function parseOptions(options: EmbedOptions): {
       port,
       advertise,
       node: { failureDomain, minVoters: isLocal ? undefined : parseMinVoters(minVoters, peers) },
-      log: log && adaptLogger(log),
+      log: log && safeLogger(log),
     },
     session,
     releasesOnCrash: parseOnCrash(onCrash),
