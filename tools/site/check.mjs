@@ -44,6 +44,9 @@ const FIRST_QUESTIONS = {
   'why not redis': 'start/faq.html#why-not-redis',
   'postgres advisory locks': 'start/faq.html#why-not-postgresql',
   'when not to use': 'project/#when-not-to-use',
+  fastify: 'guides/web-service.html',
+  'prom-client': 'operate/monitoring.html#in-your-own-route',
+  'opentelemetry tracing': 'operate/monitoring.html#tracing',
   embed: 'api/lockd.html',
   minVoters: 'api/lockd.html#embedoptionsminvoters',
 };
