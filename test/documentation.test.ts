@@ -30,6 +30,7 @@ describe('CLI flags in the manual', () => {
     '--max-old-space-size',
     '--max-semi-space-size',
     '--network',
+    '--no-install',
     '--patch',
     '--permission',
     '--replicas',
