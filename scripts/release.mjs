@@ -9,8 +9,7 @@ import { parseArgs } from 'node:util';
 import { readJson, root } from './lib/root.mjs';
 import { run } from './lib/run.mjs';
 
-const text = { type: 'string' };
-const { values: addresses } = parseArgs({ options: { repository: text, bugs: text, homepage: text } });
+const addresses = readAddresses();
 for (const [name, address] of Object.entries(addresses)) {
   if (!URL.canParse(String(address))) fail(`--${name} ${String(address)}: give a URL`);
 }
@@ -54,6 +53,15 @@ if (process.getuid?.() !== 0 && process.env.CI_REQUIRE_ALL !== '1')
 process.stdout.write(
   `\nNothing has been published. To release it: git tag v${version} && git push origin v${version}\n`,
 );
+
+function readAddresses() {
+  const text = { type: 'string' };
+  try {
+    return parseArgs({ options: { repository: text, bugs: text, homepage: text } }).values;
+  } catch (error) {
+    return fail(`${error.message}\nusage: npm run release -- [--repository URL] [--bugs URL] [--homepage URL]`);
+  }
+}
 
 function fail(why) {
   process.stderr.write(`release: ${why}\n`);
