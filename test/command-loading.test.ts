@@ -34,6 +34,7 @@ test('the CLI’s entry point loads only commander and three small client module
 
 test.each([
   'commands/cluster',
+  'commands/init',
   'commands/inspect',
   'commands/member',
   'commands/release',
@@ -48,14 +49,17 @@ test.each(['commands/start', 'commands/verify'])('the CLI module %s loads the Ra
   expect(ofRaft(`${CLI}/${name}.ts`)).toContain('@lockd/raft/node');
 });
 
-test.each(['index', 'embed/thread-bridge/node-thread'])(
-  'the module %s, which runs in the application’s thread, does not load Raft',
-  (name) => {
-    const path = `packages/lockd/src/${name}.ts`;
-    expect(packagesLoadedBy(path).size).toBeGreaterThan(0);
-    expect(ofRaft(path)).toEqual([]);
-  },
-);
+// LevelDB's addon must not load during an import, because Node.js would remember a failure until the process exits.
+test.each([
+  'index',
+  'embed/thread-bridge/node-thread',
+  'embed/kubernetes/api-client',
+  ...['adoption', 'clustered', 'in-pod', 'machine'].map((name) => `embed/app-thread/several-machines/${name}`),
+])('the module %s, which runs in the application’s thread, does not load Raft', (name) => {
+  const path = `packages/lockd/src/${name}.ts`;
+  expect(packagesLoadedBy(path).size).toBeGreaterThan(0);
+  expect(ofRaft(path)).toEqual([]);
+});
 
 test("each import() in the application's thread first checks that lockd's files were not replaced", () => {
   const inApplication = /^packages\/lockd\/src\/embed\/(?!worker-thread|thread-bridge\/(?:server-worker|worker-main))/;
