@@ -57,10 +57,10 @@ const isFull = process.env['FULL_TESTS'] === '1';
 const slow = '{packages/*,bench,jepsen-style-tests}/test/**/*.slow.test.ts';
 
 /**
- * Each slow test and each example runs a cluster of real processes. With more than one for each core, they starve each
- * other.
+ * Each slow test and each example runs a cluster of real processes. Much of their time is spent waiting, which one
+ * more cluster than cores makes use of. With two for each core, they approach their timeouts.
  */
-const oneClusterPerCore = { maxWorkers: availableParallelism(), sequence: { groupOrder: 1 } };
+const fewClusters = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 1 } };
 
 export default defineConfig({
   resolve: { conditions },
@@ -102,7 +102,7 @@ export default defineConfig({
           include: ['test/distribution/*.test.{ts,mjs}'],
           testTimeout: 600_000,
           hookTimeout: 600_000,
-          ...oneClusterPerCore,
+          ...fewClusters,
         },
       },
       {
@@ -127,7 +127,7 @@ export default defineConfig({
           name: 'examples',
           globalSetup: ['./test/setup/command.mjs'],
           include: ['examples/*/test/**/*.test.ts'],
-          ...oneClusterPerCore,
+          ...fewClusters,
         },
       },
       {
@@ -141,7 +141,7 @@ export default defineConfig({
       },
       {
         extends: true,
-        test: { name: 'slow', globalSetup: ['./test/setup/command.mjs'], include: [slow], ...oneClusterPerCore },
+        test: { name: 'slow', globalSetup: ['./test/setup/command.mjs'], include: [slow], ...fewClusters },
       },
     ],
   },

@@ -49,7 +49,7 @@ test.skipIf(!existsSync(main))(
 
 test.skipIf(!existsSync(main))(
   'the harness detects that paused etcd clients use expired locks, which shows that it can find violations (needs etcd)',
-  { timeout: 240_000 },
+  { tags: 'full', timeout: 240_000 },
   async () => {
     const { code, text } = await run([
       '--control',
@@ -71,7 +71,7 @@ test.skipIf(!existsSync(main))(
   },
 );
 
-describe('a bug planted in real nodes', () => {
+describe('a bug planted in real nodes', { tags: 'full' }, () => {
   test('the Jepsen-style harness detects an injected bug that puts a new waiter at the front of the queue', async () => {
     const [planted] = PLANTED_IN_NODES;
     const { code, text } = await run([

@@ -188,7 +188,8 @@ describe('Next.js', { timeout: BUILD_MS }, () => {
     project = await install('nextjs');
   }, BUILD_MS);
 
-  test.each(['--turbopack', '--webpack'])(
+  // Other distribution tests also bundle lockd with webpack.
+  test.each(['--turbopack', ...(process.env['FULL_TESTS'] === '1' ? ['--webpack'] : [])])(
     'a Next.js application built with the bundler flag %s finishes its job and request on SIGTERM, and hands the cluster over to its replacement',
     async (bundler) => {
       await build(project, bundler);

@@ -7,6 +7,11 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 const LONG: readonly string[] = [
   'jepsen-style-tests/test/real-run.slow.test.ts',
   'packages/lockd/test/embed/kubernetes/api-server.slow.test.ts',
+  'packages/lockd/test/embed/deploy.slow.test.ts',
+  'packages/lockd/test/redis/libraries.slow.test.ts',
+  'test/distribution/installs.test.mjs',
+  'test/distribution/busy-process.test.mjs',
+  'test/distribution/replaced-package.test.mjs',
   'jepsen-style-tests/test/acceptance/copies.slow.test.ts',
   'jepsen-style-tests/test/acceptance/disaster.slow.test.ts',
   'packages/lockd/test/cli/processes.slow.test.ts',

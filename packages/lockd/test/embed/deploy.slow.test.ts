@@ -201,7 +201,9 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     expect(new Set(statuses.map(({ clusterId }) => clusterId)).size).toBe(1);
   });
 
-  test('an embedded cluster keeps a lock if all instances close at once, and restart with their disks at new addresses', async () => {
+  test('an embedded cluster keeps a lock if all instances close at once, and restart with their disks at new addresses', {
+    tags: 'full',
+  }, async () => {
     const old = await createCluster();
     const expectHeld = await hold();
     await Promise.all(old.map(close));
@@ -212,7 +214,9 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectHeld();
   });
 
-  test('an embedded cluster keeps a lock if one voter shuts down while another has crashed', async () => {
+  test('an embedded cluster keeps a lock if one voter shuts down while another has crashed', {
+    tags: 'full',
+  }, async () => {
     const [dead, leaving, last] = await createCluster();
     const expectHeld = await hold();
     await kill(dead);
@@ -316,7 +320,9 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     },
   );
 
-  test('a deploy from 0.5.0 to minVoters: 3 and back keeps a lock, and in between any two of three instances grant', async () => {
+  test('a deploy from 0.5.0 to minVoters: 3 and back keeps a lock, and in between any two of three instances grant', {
+    tags: 'full',
+  }, async () => {
     const release = new Release('0.5.0');
     onTestFinished(() => release.remove());
     const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
@@ -347,7 +353,9 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectHeld();
   });
 
-  test('after a serial shutdown and the loss of the last disk, lockd init --replaces keeps the once records and the history', async () => {
+  test('after a serial shutdown and the loss of the last disk, lockd init --replaces keeps the once records and the history', {
+    tags: 'full',
+  }, async () => {
     const [first, second, last] = await createCluster();
     const { clusterId } = await statusOf(first);
     expect(await first.call('once', 'charge')).toBe(true);
@@ -395,7 +403,9 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectGrant(copy);
   });
 
-  test('a restored only voter does not start beside a 0.4.0 learner with a newer log, and its advice recovers from that log', async () => {
+  test('a restored only voter does not start beside a 0.4.0 learner with a newer log, and its advice recovers from that log', {
+    tags: 'full',
+  }, async () => {
     const release = new Release('0.4.0');
     onTestFinished(() => release.remove());
     const first = await start();

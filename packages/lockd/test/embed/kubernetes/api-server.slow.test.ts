@@ -229,7 +229,9 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       expect(await next.call<number>('cycle', 'order')).toBeGreaterThan(token);
     });
 
-    it("pods replace a cluster that has lost its quorum only when Kubernetes no longer lists the dead voters' pods", async () => {
+    it("pods replace a cluster that has lost its quorum only when Kubernetes no longer lists the dead voters' pods", {
+      tags: 'full',
+    }, async () => {
       const namespace = await Namespace.create();
       const [a, ...lost] = (await Promise.all(['a', 'b', 'c'].map((name) => namespace.run(name)))) as [Worker];
       const { clusterId } = await statusWhen(a, hasThreeVoters);
@@ -305,7 +307,9 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       expect((await namespace.lockd(pod, 'ls', '--peers', PEERS)).stdout).toContain('order');
     });
 
-    it('a pod that loses its label gives up its vote, and gets it back when the label returns', async () => {
+    it('a pod that loses its label gives up its vote, and gets it back when the label returns', {
+      tags: 'full',
+    }, async () => {
       const namespace = await Namespace.create();
       const [a] = (await Promise.all(['a', 'b', 'c'].map((name) => namespace.run(name)))) as [Worker];
       await statusWhen(a, hasThreeVoters);
