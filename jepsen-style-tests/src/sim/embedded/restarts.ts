@@ -148,8 +148,10 @@ async function deployQuickly(fleet: Fleet): Promise<void> {
   const hasSurge = fleet.chance.oneIn(4);
   for (const old of fleet.chance.sample(fleet.pods, 3)) {
     if (!hasSurge) await fleet.terminate([old]);
-    await fleet.settled(fleet.start());
+    const pod = fleet.start();
+    const isReady = (await fleet.settled(pod)) === 'ready';
     if (hasSurge) await fleet.terminate([old]);
+    else if (isReady) expectThat(pod.controller?.service !== undefined, 'the third instance is ready only with a node');
   }
 }
 

@@ -79,7 +79,7 @@ export const AUTOPILOT_BUGS: readonly PlantedBug[] = [
       { module: POLICY, find: '&& members.filter(isEligible).length >= AUTOPILOT.voters', replace: '' },
       WITHOUT_START_TIME,
     ],
-    shownBy: { world: 'embedded', seed: 11, faults: ['minVoters: quick deploy while dead learners fill the cluster'] },
+    shownBy: { world: 'embedded', seed: 1, faults: ['minVoters: quick deploy while dead learners fill the cluster'] },
   },
   bug('newest-have-no-seats', 'a deploy copies the log only after SIGTERM', 'blue-green 12', {
     module: POLICY,
