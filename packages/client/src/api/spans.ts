@@ -99,10 +99,17 @@ function typeOf(error: unknown): string {
 
 function safely<Value>(action: () => Value): Value | undefined {
   try {
-    return action();
+    const value = action();
+    // A wrapper around a tracer may be an async function.
+    if (value instanceof Promise) value.catch(warnOfFailure);
+    return value;
   } catch (error) {
-    const message = '`tracer` threw an error, so spans are missing or incomplete. Locks and jobs are not affected';
-    warnOnce('LOCKD_INVALID', message, message, thrownText(error, 'stack'));
+    warnOfFailure(error);
     return undefined;
   }
+}
+
+function warnOfFailure(error: unknown): void {
+  const message = '`tracer` threw an error, so spans are missing or incomplete. Locks and jobs are not affected';
+  warnOnce('LOCKD_INVALID', message, message, thrownText(error, 'stack'));
 }

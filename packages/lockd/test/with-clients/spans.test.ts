@@ -128,6 +128,7 @@ const BROKEN_SPAN = { setAttribute: fail, setStatus: fail, end: fail };
 test.each<[string, Tracer['startActiveSpan']]>([
   ['throws first', fail],
   ['throws afterwards', (_name, _options, run) => [run(BROKEN_SPAN), fail()]],
+  ['rejects', async () => fail()],
   ['omits the call', nothing],
   ['calls twice', (_name, _options, run) => [run(BROKEN_SPAN), run(BROKEN_SPAN)]],
 ])('if the tracer %s, a tick runs once, and lockd warns once', async (_, startActiveSpan) => {
