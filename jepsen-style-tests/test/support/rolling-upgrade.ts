@@ -88,13 +88,15 @@ async function finishUpgrade(cluster: Cluster): Promise<void> {
 async function checkDowngradeRefused(cluster: Cluster, release: Release): Promise<void> {
   const nodes = [...cluster.nodes.values()];
   await Promise.all(nodes.map((node) => node.terminate()));
-  for (const node of nodes) {
+  const checkRefusal = async (node: NodeProcess): Promise<void> => {
     const before = contentOf(node.spec.dataDir);
     node.bin = release.bin;
     await expect(node.start()).rejects.toThrow('Start the version that wrote the directory, or a later one');
     expect(contentOf(node.spec.dataDir)).toEqual(before);
     node.bin = LOCKD_BIN;
-  }
+  };
+  // All at once, because the outage must be shorter than the session TTL of the load.
+  await Promise.all(nodes.map(checkRefusal));
   await Promise.all(nodes.map((node) => node.start()));
   expect(await cluster.waitForHealth(20_000)).toBe(true);
 }
