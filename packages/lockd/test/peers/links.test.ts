@@ -2,7 +2,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { type AppendRequest, logIndex, type Message, type NodeId, runOf, term } from '@lockd/raft';
 import type { PeerIdentity, PeerVerdict, TransportHandler } from '@lockd/raft/node';
 import { freePorts, until } from '@lockd/testkit';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { Listener } from '../../src/gateway/listener.ts';
 import { MetricsRegistry } from '../../src/metrics/registry.ts';
@@ -236,9 +236,16 @@ describe('a link between two nodes', () => {
   test('a dropped peer connection is re-established, and a peer that still responds is not reported as crashed', async () => {
     const { a, b, proxy } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
+    // The test decides when the time for evidence ends, so that it does not depend on the speed of the machine.
+    const deadlines = new Set<() => void>();
+    vi.spyOn(clock, 'after').mockImplementation((ms, callback) => {
+      if (ms !== PEER_LIMITS.evidenceTimeoutMs) return realClock.after(ms, callback);
+      deadlines.add(callback);
+      return () => void deadlines.delete(callback);
+    });
     proxy.cut();
     await until('a second link', () => a.heard.filter((word) => word === 'up b').length === 2 && b.isUp('a'));
-    await realDelay(PEER_LIMITS.evidenceTimeoutMs + 50);
+    for (const expire of deadlines) expire();
     expect([...a.heard, ...b.heard].filter((word) => word.startsWith('closed'))).toEqual([]);
   });
 
