@@ -101,8 +101,8 @@ test('each pause in the README appears in the result that it links to, with the 
   expect(rows.length).toBeGreaterThan(5);
   for (const [row, cells = '', version, path = ''] of rows) {
     const saved = found(textOf(path), /\| +([\d,]+)(?= \|)/g);
-    expect(saved, row).toEqual(expect.arrayContaining(found(cells, /([\d,]+) ms/g)));
-    expect(textOf(path), row).toContain(`· lockd ${version} ·`);
+    expect(saved, `the figures of ${row}`).toEqual(expect.arrayContaining(found(cells, /([\d,]+) ms/g)));
+    expect(textOf(path), `the version of ${row}`).toContain(`· lockd ${version} ·`);
   }
 });
 
