@@ -77,6 +77,10 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
       deployment.replicas ||= 3;
       for (const worker of deployment.workers) worker.isCrashLooping = false;
       await recover(deployment);
+      if (deployment.template.shutdown !== 'exit') return;
+      // These pods may exit before they have handed over, and later scenarios expect a deploy to keep the cluster.
+      deployment.apply({ shutdown: 'close' });
+      await recover(deployment);
     },
   },
 
