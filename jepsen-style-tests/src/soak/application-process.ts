@@ -33,8 +33,10 @@ function report(source: string, error: unknown): void {
 
 function writeLog(line: string): void {
   process.stderr.write(line);
-  const { level, message } = JSON.parse(line) as { readonly level: string; readonly message: string };
-  if (level !== 'info') journal({ type: 'message', kind: `log ${message}`, text: line.trim() });
+  const { level, message, code } = JSON.parse(line) as Readonly<Record<string, string | undefined>>;
+  // The process warning with the same code is in the journal already.
+  const isWarningCopy = level === 'warn' && code?.startsWith('LOCKD_') === true;
+  if (level !== 'info' && !isWarningCopy) journal({ type: 'message', kind: `log ${message}`, text: line.trim() });
 }
 
 process.on('disconnect', () => process.exit(1));
