@@ -181,7 +181,9 @@ describe('the state of an instance without a leader', () => {
   ])(
     'an embedded instance without a leader reports a state and a reason that match what peer discovery found (case: %s)',
     (_, own, probe, more, state, reason) => {
-      expect(stateAfter(own, probe, more)).toEqual({ state, reason: expect.stringMatching(reason) });
+      const { advisesInit = false, ...diagnosis } = stateAfter(own, probe, more);
+      expect(advisesInit).toBe(diagnosis.reason?.includes('create it once'));
+      expect(diagnosis).toEqual({ state, reason: expect.stringMatching(reason) });
     },
   );
 });

@@ -50,7 +50,7 @@ test('a refused start is reported with the code of its cause, and any other erro
     .mockRejectedValueOnce(new NodeStartError('data-directory', 'locked', { code: 'STORAGE_LOCKED' }))
     .mockRejectedValue(new Error('a bug'));
   expect((await runWorker({ type: 'node', mode: {} })).posted).toMatchObject([
-    { type: 'refused', code: 'data-directory', causeCode: 'STORAGE_LOCKED' },
+    { type: 'refused', code: 'data-directory', causeCodes: ['STORAGE_LOCKED'] },
   ]);
   await expect(runWorker({ type: 'node', mode: {} })).rejects.toThrow('a bug');
 });
