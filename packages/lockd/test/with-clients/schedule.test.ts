@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { ScheduledJob, Tick } from '@lockd/client';
 import { ticksOf } from '@lockd/client/protocol';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { DAILY, MINUTELY, PREFIX, setUp, untilAborted } from './schedule-fixture.ts';
 
 describe('ticks', () => {
@@ -87,6 +87,7 @@ describe('ticks', () => {
   test('a scheduled callback runs outside the async context and the held locks of the code that called schedule()', async () => {
     const { cluster, a, errors, schedule } = await setUp();
     const request = new AsyncLocalStorage<string>();
+    onTestFinished(() => request.disable());
     const seen: unknown[] = [];
     const body = (): Promise<unknown> => a.withLock('outer', () => seen.push(request.getStore()));
     const outer = a.withLock('outer', () =>
