@@ -424,10 +424,14 @@ export class RaftNode {
   #becomeFollower(term: Term, leader: NodeId | undefined): void {
     const state = this.#state;
     if (this.#leader !== undefined) state.reads.abandon();
+    // While elections keep failing, only a leader or a granted vote restarts a follower's timeout (§5.2). Otherwise
+    // candidates with short logs could keep the only node that can win from campaigning.
+    const keepsTimeout =
+      state.role === 'follower' && leader === undefined && state.timer.backoff.factorAt(state.nowMs) > 1;
     if (term > state.term) state.enterTerm(term);
     state.leader = leader;
     state.leaderHeardMs = state.nowMs;
-    state.timer.redraw(state.nowMs);
+    if (!keepsTimeout) state.timer.redraw(state.nowMs);
     this.#enter('follower', new Follower(state, this.#transitions));
     state.trace({ type: 'role' });
   }

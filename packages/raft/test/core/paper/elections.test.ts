@@ -44,6 +44,17 @@ describe('§5.1 terms', () => {
 });
 
 describe('§5.2 leader election', () => {
+  test('candidates with short logs do not keep a follower that refuses them from campaigning', () => {
+    const subject = new Subject(['a', 'b', 'c'], [1], 1);
+    const roles = new Set<string>();
+    for (let term = 2; subject.nowMs < 20_000; subject.nowMs += 100) {
+      subject.receive(voteRequest('b', term++, [0, 0]));
+      subject.member.step({ type: 'tick' }, subject.nowMs);
+      roles.add(subject.status.role);
+    }
+    expect(roles).toContain('pre-candidate');
+  });
+
   test('a follower that keeps receiving heartbeats stays follower', () => {
     const subject = new Subject();
     for (; subject.nowMs < 5_000; subject.nowMs += 100) {
