@@ -36,6 +36,8 @@ export interface Peer {
   /** Whether it has ever run a node. An instance may exit between its admission and that start. */
   readonly hasStarted: boolean;
   readonly isLeaving: boolean;
+  /** Whether another member runs at its address, as after a restart with an empty disk. */
+  readonly isReplaced?: boolean;
 }
 
 /**
@@ -163,11 +165,17 @@ export class NodeService {
     const nowMs = clock.nowMs();
     const isConnected = (node: NodeId): boolean =>
       transport.isConnected(node) && nowMs - (driver.progressOf(node)?.lastHeardMs ?? nowMs) < IGNORED_MS;
-    const others = this.members().filter(({ name }) => name !== this.name);
+    const members = this.members();
+    const isPresent = (node: NodeId): boolean =>
+      node === this.name || transport.isConnected(node) || transport.isLeaving(node);
+    const taken = members.flatMap(({ name, client }) => (isPresent(name as NodeId) ? (client ?? []) : []));
+    const others = members.filter(({ name }) => name !== this.name);
     return others.map(({ name, client }) => {
       const node = name as NodeId;
       const hasStarted = (driver.instanceOf(node) ?? transport.lastVersionOf(node)) !== undefined;
-      return { name, client, isConnected: isConnected(node), hasStarted, isLeaving: transport.isLeaving(node) };
+      const isLeaving = transport.isLeaving(node);
+      const isReplaced = !isPresent(node) && client !== null && taken.includes(client);
+      return { name, client, isConnected: isConnected(node), hasStarted, isLeaving, isReplaced };
     });
   }
 

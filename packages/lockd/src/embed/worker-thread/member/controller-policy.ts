@@ -279,9 +279,12 @@ export function isKept(state: InstanceState, view: LocalView, minVoters: number 
   return minVoters === 3 && leaderlessMs(state, view) >= TIMING.leaderlessLeaveMs && !(view.isVoter && hasSuccessor);
 }
 
-/** A member that has crashed or frozen counts as staying. */
+/** A silent member counts as staying, because it may only be cut off. */
 function stayingPeers({ leavers }: InstanceState, { peers }: LocalView): Peer[] {
-  return peers.filter(({ name, hasStarted, isLeaving }) => hasStarted && !isLeaving && !leavers.includes(name));
+  return peers.filter(
+    ({ name, hasStarted, isLeaving, isReplaced = false }) =>
+      hasStarted && !isLeaving && !isReplaced && !leavers.includes(name),
+  );
 }
 
 /** Returns the addresses of the staying instances that have no node yet, and so cannot announce anything. */
@@ -317,7 +320,7 @@ export function handoverProblem(
   if (!view.hasLeader) return 'it reaches no leader';
   if (freshContact(state, view)?.seat !== 'waiting')
     return `no leader has accepted its request${state.askFailure ?? ''}`;
-  return `the instances that stay (${shortList(candidates)}) are slow, unreachable or still copying the log`;
+  return `the instances that stay (${shortList(candidates)}) are slow, unreachable or still copying the log, or have crashed`;
 }
 
 /**

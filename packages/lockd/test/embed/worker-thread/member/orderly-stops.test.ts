@@ -228,6 +228,17 @@ describe.for([undefined, 3] as const)('the problem of a handover, with minVoters
     }
   });
 
+  test('is absent in a stop of all soon after a voter has restarted with an empty disk', async () => {
+    const [a, b, lost] = await fleet.cluster('a', 'b', 'c');
+    lost.kill();
+    const c = await fleet.start('c');
+    await fleet.ready(c);
+    await fleet.time.pass(7000);
+    expect(a.controller.service?.peers()).toHaveLength(3);
+    await fleet.finish(Promise.all([a, b, c].map(({ controller }) => controller.leave(8000))));
+    for (const { controller } of [a, b, c]) expect(controller.handoverProblem).toBeUndefined();
+  });
+
   test('is absent in a stop of all without a leader, unless a learner stays after all', async () => {
     const [a, b, c] = await fleet.cluster('a', 'b', 'c');
     const d = await fleet.start('d');
