@@ -74,7 +74,8 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
       }
       deployment.mend();
       api.isDown = false;
-      deployment.replicas ||= 3;
+      // Two pods keep three voters if the third has crashed, so that cluster would not count as healed.
+      if (deployment.replicas === 0 || deployment.replicas === 2) deployment.replicas = 3;
       for (const worker of deployment.workers) worker.isCrashLooping = false;
       await recover(deployment);
       if (deployment.template.shutdown !== 'exit') return;
@@ -336,6 +337,8 @@ async function expectGrantsAfterStart(deployment: Deployment, limitMs: number): 
 async function recover(deployment: Deployment): Promise<void> {
   const { context, witness } = deployment;
   await deployment.rolledOut();
+  // Pods still report that they are ready for a moment after the rollout has cost the quorum.
+  await deployment.pass(2000);
   await deployment.until('all pods to be in one cluster', SLOW_RECOVERY_MS, () =>
     deployment.pods.every((pod) => pod.isReadyIn(deployment.clusterId)),
   );
