@@ -55,6 +55,7 @@ describe('real disks that fail (known bugs 40 and 41)', () => {
         expect(await cluster.waitForHealth(20_000)).toBe(true);
         const endpoints = [...cluster.nodes.values()].map((node) => `ws://127.0.0.1:${node.spec.clientPort}`);
         const load = await LockLoad.start(endpoints, { clients: 3, workers: 6, names: 3 });
+        load.mayBeRefused = kind === 'disk-full';
         const outcome = await fault.run(context, random);
         expect(outcome).toMatchObject({ worked: true });
         expect(await cluster.waitForHealth(30_000)).toBe(true);

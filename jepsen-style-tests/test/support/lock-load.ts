@@ -1,4 +1,4 @@
-import { connect, type LockClient } from '@lockd/client';
+import { connect, type LockClient, type LockdError } from '@lockd/client';
 import { sleep } from '../../src/clock.ts';
 import { GrantLedger } from '../../src/operations/grant-ledger.ts';
 
@@ -10,6 +10,8 @@ export class LockLoad {
   readonly ledger: GrantLedger = new GrantLedger();
   readonly clients: readonly LockClient[];
   readonly #workers: Promise<void>[];
+  /** Whether acquires may be refused with LOCKD_OVERLOADED, as by a node whose disk is full. */
+  mayBeRefused = false;
   #isStopped = false;
 
   constructor(
@@ -49,9 +51,13 @@ export class LockLoad {
 
   async #run(owner: string, client: LockClient, name: string): Promise<void> {
     while (!this.#isStopped) {
-      const lock = await client.acquire(name, { wait: '60s' });
-      await this.ledger.hold(name, owner, lock.token);
-      await lock.release();
+      const lock = await client.acquire(name, { wait: '60s' }).catch((error: LockdError) => {
+        if (!this.mayBeRefused || error.code !== 'LOCKD_OVERLOADED') throw error;
+      });
+      if (lock !== undefined) {
+        await this.ledger.hold(name, owner, lock.token);
+        await lock.release();
+      }
       await sleep(REST_MS);
     }
   }
