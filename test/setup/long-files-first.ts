@@ -9,6 +9,8 @@ const LONG: readonly string[] = [
   'packages/lockd/test/embed/kubernetes/api-server.slow.test.ts',
   'packages/lockd/test/embed/deploy.slow.test.ts',
   'packages/lockd/test/redis/libraries.slow.test.ts',
+  'packages/client/test/fencing/libraries.slow.test.ts',
+  'test/distribution/frameworks.test.ts',
   'test/distribution/installs.test.mjs',
   'test/distribution/busy-process.test.mjs',
   'test/distribution/replaced-package.test.mjs',

@@ -93,6 +93,9 @@ export function jsonLines(text: string): Record<string, unknown>[];
  */
 export function releasesSince(first: string): string[];
 
+/** For slow cases that mostly repeat the first: only that one, or all with FULL_TESTS=1. */
+export function firstUnlessFull<Case>(cases: readonly Case[]): Case[];
+
 /** For tests that are slow for each version: `first` and the newest release, or all since `first` with FULL_TESTS=1. */
 export function upgradesSince(first: string): string[];
 

@@ -1,5 +1,5 @@
 export { claimPorts, freePorts, neighbouringPorts, reservePorts } from './ports.js';
 export { BUILT_LOCKD, jsonLines, LOCKD_BIN, LockdProcess, lockd, runCli, Subprocess } from './processes.js';
-export { Release, releasesSince, upgradesSince } from './release.js';
+export { firstUnlessFull, Release, releasesSince, upgradesSince } from './release.js';
 export * from './sample-size.js';
 export { until, waitFor, within } from './until.js';

@@ -40,6 +40,10 @@ export function releasesSince(first) {
   return [...archived, ...built].filter((version) => byVersion(version, first) >= 0).sort(byVersion);
 }
 
+export function firstUnlessFull(cases) {
+  return process.env.FULL_TESTS === '1' ? cases : cases.slice(0, 1);
+}
+
 export function upgradesSince(first) {
   const versions = releasesSince(first);
   return process.env.FULL_TESTS === '1' ? versions : [...new Set([versions[0], versions.at(-1)])];

@@ -66,7 +66,10 @@ async function destroy(cluster: Cluster, names: readonly string[]): Promise<void
   for (const name of names) cluster.wipe(name);
 }
 
-test('restoring the same backup twice, each time after losing all nodes, never repeats a fencing token or gives a lock two holders', async () => {
+test('restoring the same backup twice, each time after losing all nodes, never repeats a fencing token or gives a lock two holders', {
+  tags: 'full',
+  timeout: 480_000,
+}, async () => {
   await withRealCluster(async (real) => {
     const { cluster, endpoints, directory } = real;
     const holders = new Holders();
@@ -103,7 +106,7 @@ test('restoring the same backup twice, each time after losing all nodes, never r
     }
     expect(holders.problems).toEqual([]);
   });
-}, 480_000);
+});
 
 test('after two of three nodes are lost, lockd recover creates a working cluster from the surviving node’s data directory', async () => {
   await withRealCluster(async (real) => {

@@ -8,7 +8,10 @@ import { withRealCluster } from '../support/real-cluster.ts';
 const KILLS = 5;
 
 describe('kill -9 of real node processes', () => {
-  test('when the leader is killed five times under load, tokens increase, holders never overlap, and grants resume', async () => {
+  test('when the leader is killed five times under load, tokens increase, holders never overlap, and grants resume', {
+    tags: 'full',
+    timeout: 240_000,
+  }, async () => {
     await withRealCluster(async ({ cluster, endpoints }) => {
       const load = await LockLoad.start(endpoints, { clients: 4, workers: 8, names: 4 });
       const gapsMs: number[] = [];
@@ -34,7 +37,7 @@ describe('kill -9 of real node processes', () => {
       expect(load.ledger.violations).toEqual([]);
       process.stdout.write(`grants resumed after ${gapsMs.join(', ')} ms (polled); ${load.ledger.grants} grants\n`);
     });
-  }, 240_000);
+  });
 
   test('when all nodes are killed at once under load, locks stay held, tokens keep increasing, and waiters are served', async () => {
     await withRealCluster(async ({ cluster, endpoints }) => {

@@ -110,6 +110,7 @@ describe.skipIf(LACKS_REDIS)('lock libraries, compared with a real Redis', () =>
   });
 
   test('switching from Redis to lockd in a single deploy, without locking in both, can give a lock two holders', {
+    tags: 'full',
     timeout: 600_000,
   }, async () => {
     expect(await deploy([() => server.connect(), adapters()])).toBeGreaterThan(0);

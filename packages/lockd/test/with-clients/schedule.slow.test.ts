@@ -1,4 +1,5 @@
 import type { LockClient, LockdError, Tick } from '@lockd/client';
+import { firstUnlessFull } from '@lockd/testkit';
 import { Cron } from 'croner';
 import { ClientClock, TestCluster } from 'lockd/service';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -47,7 +48,7 @@ interface Run {
 }
 
 // Over all rounds, each instant in `EPISODES` is combined with every fault.
-test.each(FAULTS.map((_, round) => round))(
+test.each(firstUnlessFull(FAULTS.map((_, round) => round)))(
   'under faults and clock skew, three clients complete each scheduled run once, or skip it for a documented reason (round %d)',
   async (round) => {
     const { cluster, internet, nodes, hostOf } = await TestCluster.open();
