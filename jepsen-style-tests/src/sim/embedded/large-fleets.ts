@@ -7,6 +7,8 @@ import { Records, withOption } from './restarts.ts';
 const FAILED_HANDOVER = 'LOCKD_HANDOVER_FAILED';
 const READY_MS = 180_000;
 const MAX_CONNECTIONS_PER_INSTANCE = 4;
+/** Only the ten members and the new one take part in this, however large the fleet is. */
+const MAX_CONNECTIONS_FOR_REPLACEMENT = 80;
 
 export interface Conditions {
   /** While instances stop, every node stalls at each step, for between a third of this time and all of it. */
@@ -143,23 +145,31 @@ function crashingRelease(livesMs: number): Change {
 const failover: Change = async (_, fleet) => {
   const { internet, counters } = fleet.context;
   // Members also probe other instances every 10 s, so a period with the failover is compared with one without it.
-  const countConnections = async (): Promise<number> => {
+  const countConnections = async (): Promise<{ early: number; late: number }> => {
     const before = internet.connections;
     await fleet.pass(2000);
     expectThat(
       fleet.pods.every(({ state }) => state === 'ready'),
       'all instances have a leader',
     );
+    const early = internet.connections - before;
     await fleet.pass(8500);
-    return internet.connections - before;
+    return { early, late: internet.connections - before - early };
   };
   const usual = await countConnections();
   fleet.pods.find(({ leads }) => leads)?.crash();
-  const connections = (await countConnections()) - usual;
+  const after = await countConnections();
+  const connections = after.early - usual.early;
+  const forReplacement = after.late - usual.late;
   counters.add('connections after a failover', connections);
+  counters.add('connections to replace a member', forReplacement);
   expectThat(
     connections <= MAX_CONNECTIONS_PER_INSTANCE * fleet.pods.length,
     `a failover opens few connections, but ${fleet.pods.length} instances opened ${connections}`,
+  );
+  expectThat(
+    forReplacement <= MAX_CONNECTIONS_FOR_REPLACEMENT,
+    `replacing the dead member opens few connections, but it opened ${forReplacement}`,
   );
 };
 
