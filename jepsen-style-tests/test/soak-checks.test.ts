@@ -79,6 +79,26 @@ test.each<[what: string, isViolation: boolean, resumedAt: number, entries: Entry
   expect(failures).toEqual(isViolation ? ['no silent gap'] : []);
 });
 
+test.each([
+  [50, 'pass'],
+  [80, 'fail'],
+])('a gap of 90 s with a resumed run after %i s: %s', (resumedAfter, outcome) => {
+  const check = new GapCheck(0);
+  const start = (second: number, late = 0) =>
+    check.add({
+      by: 'n1.1',
+      atNs: 1e9 * (second + late),
+      type: 'started',
+      ...reminder(second),
+      isTick: true,
+      token: 1,
+    });
+  start(2);
+  start(2, resumedAfter);
+  start(92);
+  expect(check.finish()).toMatchObject([{ outcome }]);
+});
+
 test('a fault does not excuse a gap that had ended before it', () => {
   const later = remindersFrom(20);
   expect(failed(...remindersFrom(2), ...later.slice(0, 2), outage, ...later.slice(2))).toEqual(['no silent gap']);

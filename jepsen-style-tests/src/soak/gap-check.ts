@@ -13,6 +13,8 @@ interface Start {
   readonly atNs: number;
   /** Up to when a fault or its aftermath had lasted, at this start. */
   readonly disturbedNs: number;
+  /** When an interrupted run was resumed, before the next start. */
+  readonly resumedNs: number[];
 }
 
 interface Timeline {
@@ -55,9 +57,14 @@ export class GapCheck {
 
   #started(name: string, tick: number, atNs: number): void {
     const timeline = this.#timelines.get(name);
-    if (timeline === undefined || tick <= (timeline.starts.at(-1)?.tick ?? 0)) return;
+    if (timeline === undefined) return;
+    const latest = timeline.starts.at(-1);
+    if (tick <= (latest?.tick ?? 0)) {
+      latest?.resumedNs.push(atNs);
+      return;
+    }
     const disturbedNs = this.#disturbedNs + this.#aftermathNs;
-    if (timeline.starts.push({ tick, atNs, disturbedNs }) > LATER_STARTS + 1)
+    if (timeline.starts.push({ tick, atNs, disturbedNs, resumedNs: [] }) > LATER_STARTS + 1)
       this.#judgeFirstGap(name, timeline, false);
   }
 
@@ -79,13 +86,20 @@ export class GapCheck {
     const last = after.tick - everyMs;
     const silentMs = warnedNs > before.atNs ? 0 : last - recorded;
     this.ticks.skipped += (last - before.tick - silentMs) / everyMs;
-    if (silentMs <= (mayLackRecords || after.disturbedNs > before.atNs ? SILENT_MS : 0)) {
+    const longestMs = Math.min(silentMs, longestPartMs(before, after));
+    if (longestMs <= (mayLackRecords || after.disturbedNs > before.atNs ? SILENT_MS : 0)) {
       this.ticks.silent += silentMs / everyMs;
       return;
     }
     const [from, to] = [recorded + everyMs, last].map((tick) => new Date(tick).toISOString());
     this.#findings.add(name, `the ticks of ${name} from ${from} to ${to} were neither run nor reported`, []);
   }
+}
+
+/** A resumed run divides a gap, and lockd judges each part by itself. Infinite if the gap is undivided. */
+function longestPartMs({ atNs, resumedNs }: Start, after: Start): number {
+  if (resumedNs.length === 0) return Number.POSITIVE_INFINITY;
+  return Math.max(...[...resumedNs, after.atNs].map((endNs, at) => endNs - (resumedNs[at - 1] ?? atNs))) / 1e6;
 }
 
 function emptyTimelines(): Map<string, Timeline> {
