@@ -69,6 +69,8 @@ export const SLOWNESS_SCENARIOS: Readonly<Record<string, Scenario>> = {
         await world.run(world.nowUs + 2_000_000, hasMoved);
         expectThat(hasMoved(), 'a leader with a hung disk is replaced');
         await fleet.pass(fleet.chance.pick([0, fleet.chance.below(150)]));
+        // One write gets through in between, and may commit an attach that its client has given up on.
+        await stallAll(fleet);
         await stallAll(fleet);
       }),
   },

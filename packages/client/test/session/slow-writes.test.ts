@@ -148,6 +148,53 @@ describe('while an attach waits for a log write', () => {
     },
   );
 
+  /** The first attach of the move is committed after the client has given up on it, and the stall goes on. */
+  async function superseded() {
+    const scene = await moving();
+    await scene.world.advance(6000);
+    scene.cluster.attachElsewhere(2);
+    await scene.world.advance(30_000);
+    expect(scene.lock.held).toBe(true);
+    return scene;
+  }
+
+  test('an abandoned attach that is committed late costs no lock', async () => {
+    const { world, cluster, lock, former } = await superseded();
+    cluster.resumeWrites();
+    await world.advance(30_000);
+    expect([lock.held, former.isOpen]).toEqual([true, false]);
+  });
+
+  test('after such an attach, the former node still reports a lost lock at once', async () => {
+    const { world, cluster, lock } = await superseded();
+    cluster.take('held', 'forced');
+    await world.settle();
+    expect(lock.held).toBe(false);
+  });
+
+  test('after such an attach, a snapshot ends the renewals', async () => {
+    const { world, cluster, lock } = await superseded();
+    cluster.node('fake://n1').requests.sessions.stateReplaced();
+    await world.advance(15_000);
+    expect(lock.held).toBe(false);
+  });
+
+  test('a former connection that has missed a loss renews no more', async () => {
+    const { world, cluster, lock } = await moving();
+    cluster.loses = ([type]) => type === 'attached';
+    cluster.attachElsewhere(2);
+    cluster.take('held', 'forced');
+    await world.advance(15_000);
+    expect(lock.held).toBe(false);
+  });
+
+  test('a request to reattach on the former connection costs no lock', async () => {
+    const { world, cluster, lock } = await moving();
+    cluster.node('fake://n1').requests.sessions.sessionDetached(cluster.session.id);
+    await world.advance(30_000);
+    expect(lock.held).toBe(true);
+  });
+
   test('the renewals end after two minutes', async () => {
     const { world, lock, former } = await moving();
     await world.advance(135_000);
@@ -196,12 +243,13 @@ describe('while an attach waits for a log write', () => {
     expect(lock.held).toBe(false);
   });
 
-  test('a node does not renew a client that ignores the request to reattach', async () => {
-    const { world, cluster, lock } = await holding();
+  test('a node does not renew a client that ignores the request to reattach, until it does attach', async () => {
+    const { world, cluster, lock, events } = await holding();
     cluster.loses = ([type]) => type === 'reattach';
     cluster.node('fake://n1').requests.sessions.sessionDetached(cluster.session.id);
     cluster.stallWrites();
     await world.advance(15_000);
-    expect(lock.held).toBe(false);
+    expect(events).toContain('disconnected');
+    expect(lock.held).toBe(true);
   });
 });

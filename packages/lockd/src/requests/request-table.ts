@@ -202,10 +202,11 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     level: 1,
     ...OWN,
     handle({ sessions, renewals }, responder, message) {
-      const session = sessions.renewable(responder, message[REQUEST.renew.session]);
+      const isWaiting = message[REQUEST.renew.isWaiting] === true;
+      const session = sessions.renewable(responder, message[REQUEST.renew.session], isWaiting);
       if (session === undefined) return;
       session.renewStamp = message[REQUEST.renew.stamp];
-      session.wantsWriteReport = message[REQUEST.renew.isWaiting] === true;
+      session.wantsWriteReport = isWaiting;
       renewals.add(session);
     },
   },

@@ -42,6 +42,8 @@ export abstract class Responder {
   caller: Caller = {};
   /** Sessions that are attached here or being attached, by id. */
   readonly sessions: Map<number, LocalSession> = new Map();
+  /** Sessions that have moved to another connection, and may still be renewed here. */
+  superseded: Set<number> | undefined;
   /** Requests to open a session that have not been answered yet. */
   opening: readonly PendingOpen[] = [];
   /** Number of unanswered session opens and reads. */

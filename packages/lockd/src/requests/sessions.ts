@@ -53,6 +53,11 @@ export class Sessions {
   readonly #dependencies: SessionsDependencies;
   /** Sessions that are attached here, by id. */
   readonly #attached = new ShardedMap<number, LocalSession>();
+  /**
+   * Attachments that an attach elsewhere has replaced, until their connection closes. The client may have given up on
+   * that attach before it was committed, and then has no other connection on which to renew.
+   */
+  readonly #superseded = new Map<number, LocalSession>();
   /** Attach requests that have not been answered yet, by session ID, in order of arrival. */
   readonly #attaching = new Map<number, LocalSession[]>();
   readonly #opening = new Map<string, PendingOpen>();
@@ -176,15 +181,17 @@ export class Sessions {
 
   /**
    * Returns the attachment through which this connection may renew the session. While its next attach waits for a log
-   * write, that is the previous one, which still gets every notification.
+   * write, that is the previous one, which still gets every notification. A client that `isWaiting` for a response
+   * attaches again by itself, so it need not have done so on this connection.
    */
-  renewable(responder: Responder, session: number): LocalSession | undefined {
-    const local = this.#attached.get(session);
+  renewable(responder: Responder, session: number, isWaiting: boolean): LocalSession | undefined {
+    const local = this.#attached.get(session) ?? (isWaiting ? this.#superseded.get(session) : undefined);
     if (local?.responder !== responder || local.hasMissedEvents) return undefined;
-    return !local.isStale || local.isReattaching ? local : undefined;
+    return !local.isStale || local.isReattaching || isWaiting ? local : undefined;
   }
 
   connectionClosed(responder: Responder): void {
+    for (const session of responder.superseded ?? []) this.#forgetSuperseded(session);
     for (const local of responder.sessions.values()) {
       const attached = this.#attached.get(local.session);
       if (attached?.responder === responder) {
@@ -238,6 +245,7 @@ export class Sessions {
    */
   stateReplaced(): void {
     const { table } = this.#dependencies;
+    for (const session of this.#superseded.keys()) this.#forgetSuperseded(session);
     for (const nonce of [...this.#closedBeforeOpen.keys()]) this.#onOpenApplied(nonce);
     for (const local of [...this.#attached.values()]) {
       local.hasMissedEvents = true;
@@ -272,7 +280,7 @@ export class Sessions {
 
   /** Only the leader reports unanswered requests as being written. A follower may just be slow to apply them. */
   renewed(session: number, stamp: number, isLeader = false): void {
-    const local = this.#attached.get(session);
+    const local = this.#attached.get(session) ?? this.#superseded.get(session);
     if (local === undefined) return;
     if (local.renewStamp === stamp) local.renewStamp = undefined;
     const newest = local.responder.sessions.get(session);
@@ -292,6 +300,7 @@ export class Sessions {
     // Cancel any pending detach from an earlier connection of this session that has closed on this node. The session is
     // connected again.
     this.#detaching.delete(session);
+    this.#forgetSuperseded(session);
     pending.responder.sessions.set(session, local);
     this.#attached.set(session, local);
     this.#identify(local);
@@ -309,7 +318,11 @@ export class Sessions {
     const local = this.#attaching.get(session)?.find((candidate) => candidate.epoch === epoch);
     const former = this.#attached.get(session);
     if (former !== undefined && former !== local) this.#dropLocal(former);
-    if (local === undefined) return;
+    if (local === undefined) {
+      if (former !== undefined) this.#supersede(former);
+      return;
+    }
+    this.#forgetSuperseded(session);
     local.isAttached = true;
     local.earlier = [];
     this.#forgetAttaching(local);
@@ -344,7 +357,7 @@ export class Sessions {
    * this message. The session stays attached, so that the client can close it.
    */
   sessionEnding(session: number): void {
-    const responder = this.#attached.get(session)?.responder;
+    const responder = this.#toNotify(session)?.responder;
     const by = this.#dependencies.table.endedBy(session);
     responder?.send(
       by === undefined ? ['session-ended', session, SESSION_ENDING] : ['session-ended', session, SESSION_ENDING, by],
@@ -353,8 +366,9 @@ export class Sessions {
 
   sessionEnded(session: number, reason: string): void {
     this.#detaching.delete(session);
-    const local = this.#attached.get(session);
+    const local = this.#toNotify(session);
     if (local === undefined) return;
+    this.#forgetSuperseded(session);
     this.#dropLocal(local);
     local.responder.send(['session-ended', session, reason]);
   }
@@ -392,11 +406,11 @@ export class Sessions {
   }
 
   wanted(session: number, handle: number): void {
-    this.#attached.get(session)?.responder.send(['wanted', session, handle]);
+    this.#toNotify(session)?.responder.send(['wanted', session, handle]);
   }
 
   ended(session: number, handle: number, reason: EndReason, by?: ForcedBy): void {
-    const local = this.#attached.get(session);
+    const local = this.#toNotify(session);
     if (local === undefined) return;
     local.noteAnswered(handle);
     local.responder.send(
@@ -515,6 +529,26 @@ export class Sessions {
   #dropLocal(local: LocalSession): void {
     this.#attached.delete(local.session);
     if (local.responder.sessions.get(local.session) === local) local.responder.sessions.delete(local.session);
+  }
+
+  #supersede(local: LocalSession): void {
+    this.#superseded.set(local.session, local);
+    local.responder.superseded ??= new Set();
+    local.responder.superseded.add(local.session);
+  }
+
+  #forgetSuperseded(session: number): void {
+    this.#superseded.get(session)?.responder.superseded?.delete(session);
+    this.#superseded.delete(session);
+  }
+
+  /**
+   * Returns the attachment that must learn of a threat to the session's locks. Only a waiting client expects that on a
+   * superseded one. Any other misses it, and so must never renew there.
+   */
+  #toNotify(session: number): LocalSession | undefined {
+    if (this.#superseded.get(session)?.wantsWriteReport === false) this.#forgetSuperseded(session);
+    return this.#attached.get(session) ?? this.#superseded.get(session);
   }
 
   #pushReattach(local: LocalSession): void {
