@@ -14,8 +14,14 @@ const seen = { grants: 0, runs: 0, finishedRuns: 0, errors: [], warnings: [] };
 process.on('warning', ({ code }) => seen.warnings.push(code));
 process.on('disconnect', () => process.exit());
 
+let isServing = false;
+function note(message, fields) {
+  if (fields?.role !== undefined && fields.term !== undefined) isServing = message === 'serving as leader';
+}
+const log = { debug: note, info: note, warn: note, error: note };
+
 const own = node && (await createNode({ ...node, initialCluster: new Map(node.initialCluster) }));
-const locks = await (own ? connect({ transport: own.localTransport(), background: true }) : embed(options));
+const locks = await (own ? connect({ transport: own.localTransport(), background: true }) : embed({ ...options, log }));
 let held;
 
 // Reads of a pipe occupy the pool as password hashes do, but take the same time on every machine.
@@ -49,9 +55,11 @@ const commands = {
         .catch(({ message }) => seen.errors.push(message));
     }, 500);
   },
+  /** Resolves to whether this node was the serving leader in the first part of the stall. */
   async fill(ms, afterMs) {
     await sleep(afterMs);
-    await backlog(ms, task);
+    const [wasServing] = await Promise.all([sleep(ms / 5).then(() => isServing), backlog(ms, task)]);
+    return wasServing;
   },
   async lag(behindMs, forMs) {
     const end = AbortSignal.timeout(forMs);

@@ -92,14 +92,18 @@ describe.concurrent('busy thread pools', () => {
 
   test('three pools that are full for 30 s cost no lock, and each application warns', async (context) => {
     const apps = await threeVoters(context);
-    await inAll(apps, 'fill', 30_000, 0);
+    expect(await inAll(apps, 'fill', 30_000, 0)).toContain(true);
     for (const { warnings } of await expectNoLoss(apps)) expect(warnings).toContain('LOCKD_SLOW_WRITES');
   });
 
   test.for([200, 1000, 5000])('three pools that fill %i ms apart cost no lock', FULL, async (apartMs, context) => {
     const apps = await threeVoters(context);
-    await Promise.all(apps.map((app, at) => app('fill', 30_000, at * apartMs)));
-    await expectNoLoss(apps);
+    const serving = await Promise.all(apps.map((app, at) => app('fill', 30_000, at * apartMs)));
+    // A stalled leader hands over after 0.5 to 1 s. If the next stall begins during that election, nobody can win it.
+    if (apartMs < 5000 && !serving.includes(true)) {
+      await context.annotate('a stall has met the election, so only the recovery is checked');
+      await afterGrants(apps);
+    } else await expectNoLoss(apps);
   });
 
   test("three full pools cost no lock with onDisconnect: 'release'", FULL, async (context) => {
