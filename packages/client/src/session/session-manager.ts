@@ -150,10 +150,10 @@ export class SessionManager {
 
   /** Returns the current session's renewal if one is due, and counts it as sent. */
   #takeRenewal(now: Instant): ClientMessage | undefined {
-    const { id, renewer, waitingSinceMs } = this.#current;
+    const { id, renewer, waitingSinceMs, isAttached } = this.#current;
     if (renewer === undefined || this.#renewalDueMs(now) > now.monotonicMs) return undefined;
     const stamp = renewer.renew(now);
-    return Number.isFinite(waitingSinceMs) ? ['renew', id, stamp, true] : ['renew', id, stamp];
+    return !isAttached || Number.isFinite(waitingSinceMs) ? ['renew', id, stamp, true] : ['renew', id, stamp];
   }
 
   /**

@@ -167,7 +167,9 @@ describe('while an attach waits for a log write', () => {
 
   test('after such an attach, the former node still reports a lost lock at once', async () => {
     const { world, cluster, lock } = await superseded();
-    cluster.take('held', 'forced');
+    const { session, handle } = cluster.holder('held')!;
+    cluster.node('fake://n1').requests.sessions.ended(session, handle, 'forced');
+    cluster.turn();
     await world.settle();
     expect(lock.held).toBe(false);
   });
@@ -179,14 +181,42 @@ describe('while an attach waits for a log write', () => {
     expect(lock.held).toBe(false);
   });
 
-  test('a former connection that has missed a loss renews no more', async () => {
-    const { world, cluster, lock } = await moving();
-    cluster.loses = ([type]) => type === 'attached';
-    cluster.attachElsewhere(2);
-    cluster.take('held', 'forced');
-    await world.advance(15_000);
-    expect(lock.held).toBe(false);
+  test('after such an attach, the renewals go on while no other node can be dialed', async () => {
+    const { world, cluster, lock } = await superseded();
+    for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);
+    await world.advance(60_000);
+    expect(lock.held).toBe(true);
   });
+
+  test('an unseen attach on a second connection to the former node costs no lock', async () => {
+    const { world, cluster, lock } = await moving();
+    cluster.elect('fake://n1');
+    await world.advance(1000);
+    const loses = vi.fn(([type]: readonly unknown[]) => type === 'attached');
+    cluster.loses = loses;
+    cluster.resumeWrites();
+    cluster.stallWrites();
+    await world.advance(40_000);
+    expect(loses).toHaveReturnedWith(true);
+    expect(lock.held).toBe(true);
+  });
+
+  test.for([[2], [2, 3]])(
+    'unseen attaches do not renew a lock whose loss a snapshot has hidden (%#)',
+    async (epochs) => {
+      const { world, cluster, lock } = await holding({ sessionTtl: '30s' });
+      cluster.loses = ([type]) => type === 'ended';
+      cluster.take('held', 'forced');
+      cluster.stallWrites();
+      cluster.node('fake://n1').requests.sessions.stateReplaced();
+      cluster.turn();
+      await world.advance(15_000);
+      expect(cluster.attachesAsked.length).toBeGreaterThan(2);
+      for (const epoch of epochs) cluster.attachElsewhere(epoch);
+      await world.advance(15_000);
+      expect(lock.held).toBe(false);
+    },
+  );
 
   test('a request to reattach on the former connection costs no lock', async () => {
     const { world, cluster, lock } = await moving();

@@ -1,4 +1,4 @@
-import type { EndReason, ErrorCode, ErrorDetail, ForcedBy, GrantDetail } from '@lockd/client/protocol';
+import type { EndReason, ErrorCode, ErrorDetail, ForcedBy, GrantDetail, ServerMessage } from '@lockd/client/protocol';
 import { LIMITS, REQUEST, type RequestOf, SESSION_ENDING } from '@lockd/client/protocol';
 import { COMMAND, type CommandOf, OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
@@ -54,7 +54,7 @@ export class Sessions {
   /** Sessions that are attached here, by id. */
   readonly #attached = new ShardedMap<number, LocalSession>();
   /**
-   * Attachments that an attach elsewhere has replaced, until their connection closes. The client may have given up on
+   * Attachments that an attach on another connection has replaced, until theirs closes. The client may have given up on
    * that attach before it was committed, and then has no other connection on which to renew.
    */
   readonly #superseded = new Map<number, LocalSession>();
@@ -185,9 +185,13 @@ export class Sessions {
    * attaches again by itself, so it need not have done so on this connection.
    */
   renewable(responder: Responder, session: number, isWaiting: boolean): LocalSession | undefined {
-    const local = this.#attached.get(session) ?? (isWaiting ? this.#superseded.get(session) : undefined);
-    if (local?.responder !== responder || local.hasMissedEvents) return undefined;
-    return !local.isStale || local.isReattaching || isWaiting ? local : undefined;
+    const local = this.#attachmentOn(responder, session);
+    if (local === undefined || local.hasMissedEvents) return undefined;
+    if (isWaiting) return local.isUnconfirmed ? undefined : local;
+    if (local === this.#superseded.get(session)) return undefined;
+    // A client that waits for nothing has seen `attached`, and asks about its locks.
+    local.isUnconfirmed = false;
+    return !local.isStale || local.isReattaching ? local : undefined;
   }
 
   connectionClosed(responder: Responder): void {
@@ -280,7 +284,8 @@ export class Sessions {
 
   /** Only the leader reports unanswered requests as being written. A follower may just be slow to apply them. */
   renewed(session: number, stamp: number, isLeader = false): void {
-    const local = this.#attached.get(session) ?? this.#superseded.get(session);
+    const former = this.#superseded.get(session);
+    const local = former?.renewStamp !== undefined && stamp <= former.renewStamp ? former : this.#attached.get(session);
     if (local === undefined) return;
     if (local.renewStamp === stamp) local.renewStamp = undefined;
     const newest = local.responder.sessions.get(session);
@@ -317,12 +322,12 @@ export class Sessions {
     this.#keepDetaching(session, (closed) => closed >= epoch);
     const local = this.#attaching.get(session)?.find((candidate) => candidate.epoch === epoch);
     const former = this.#attached.get(session);
+    const before = this.#attachmentOn(local?.responder, session);
+    if (before !== undefined && before !== former) this.#forgetSuperseded(session);
     if (former !== undefined && former !== local) this.#dropLocal(former);
-    if (local === undefined) {
-      if (former !== undefined) this.#supersede(former);
-      return;
-    }
-    this.#forgetSuperseded(session);
+    if (former !== undefined && former !== before) this.#supersede(former);
+    if (local === undefined) return;
+    local.isUnconfirmed = before === undefined || before.hasMissedEvents || before.isUnconfirmed;
     local.isAttached = true;
     local.earlier = [];
     this.#forgetAttaching(local);
@@ -357,20 +362,19 @@ export class Sessions {
    * this message. The session stays attached, so that the client can close it.
    */
   sessionEnding(session: number): void {
-    const responder = this.#toNotify(session)?.responder;
     const by = this.#dependencies.table.endedBy(session);
-    responder?.send(
+    this.#notify(
+      session,
       by === undefined ? ['session-ended', session, SESSION_ENDING] : ['session-ended', session, SESSION_ENDING, by],
     );
   }
 
   sessionEnded(session: number, reason: string): void {
     this.#detaching.delete(session);
-    const local = this.#toNotify(session);
-    if (local === undefined) return;
+    this.#notify(session, ['session-ended', session, reason]);
     this.#forgetSuperseded(session);
-    this.#dropLocal(local);
-    local.responder.send(['session-ended', session, reason]);
+    const local = this.#attached.get(session);
+    if (local !== undefined) this.#dropLocal(local);
   }
 
   answered(session: number, seq: number, value: unknown): void {
@@ -406,14 +410,13 @@ export class Sessions {
   }
 
   wanted(session: number, handle: number): void {
-    this.#toNotify(session)?.responder.send(['wanted', session, handle]);
+    this.#notify(session, ['wanted', session, handle]);
   }
 
   ended(session: number, handle: number, reason: EndReason, by?: ForcedBy): void {
-    const local = this.#toNotify(session);
-    if (local === undefined) return;
-    local.noteAnswered(handle);
-    local.responder.send(
+    this.#attached.get(session)?.noteAnswered(handle);
+    this.#notify(
+      session,
       by === undefined ? ['ended', session, handle, reason] : ['ended', session, handle, reason, by],
     );
   }
@@ -532,6 +535,9 @@ export class Sessions {
   }
 
   #supersede(local: LocalSession): void {
+    if (local.isUnconfirmed || local.responder.isClosed) return;
+    this.#forgetSuperseded(local.session);
+    local.renewStamp = undefined;
     this.#superseded.set(local.session, local);
     local.responder.superseded ??= new Set();
     local.responder.superseded.add(local.session);
@@ -542,13 +548,17 @@ export class Sessions {
     this.#superseded.delete(session);
   }
 
-  /**
-   * Returns the attachment that must learn of a threat to the session's locks. Only a waiting client expects that on a
-   * superseded one. Any other misses it, and so must never renew there.
-   */
-  #toNotify(session: number): LocalSession | undefined {
-    if (this.#superseded.get(session)?.wantsWriteReport === false) this.#forgetSuperseded(session);
-    return this.#attached.get(session) ?? this.#superseded.get(session);
+  /** Returns the session's current or superseded attachment on this connection. */
+  #attachmentOn(responder: Responder | undefined, session: number): LocalSession | undefined {
+    const current = this.#attached.get(session);
+    const local = current?.responder === responder ? current : this.#superseded.get(session);
+    return local?.responder === responder ? local : undefined;
+  }
+
+  /** Sends news that can concern a held lock to every connection that may renew the session. */
+  #notify(session: number, message: ServerMessage): void {
+    this.#attached.get(session)?.responder.send(message);
+    this.#superseded.get(session)?.responder.send(message);
   }
 
   #pushReattach(local: LocalSession): void {
