@@ -192,7 +192,7 @@ describe('while an attach waits for a log write', () => {
     const { world, cluster, lock } = await moving();
     cluster.elect('fake://n1');
     await world.advance(1000);
-    const loses = vi.fn(([type]: readonly unknown[]) => type === 'attached');
+    const loses = vi.fn<(message: readonly unknown[]) => boolean>(([type]) => type === 'attached');
     cluster.loses = loses;
     cluster.resumeWrites();
     cluster.stallWrites();
