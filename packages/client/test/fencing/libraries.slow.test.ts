@@ -74,140 +74,139 @@ test('every combination of SQL library and database that docs/guides/fencing.md 
 
 let tables = 0;
 
-describe.for(DATABASES.filter(({ name }) => name !== 'SQLite' || hasSqliteDrivers))(
-  '$name',
-  ({ name, dialect, documentedAs }) => {
-    let database: Database;
-    let observer: Session;
-    const isInstalled = name === 'SQLite' || SERVERS.includes(name);
+const TESTED = DATABASES.filter(({ name }) => name !== 'SQLite' || hasSqliteDrivers);
 
-    describe.runIf(isInstalled)('with a fence table', () => {
-      beforeAll(async () => {
-        database = await openDatabase(name);
-        observer = await database.connect();
-        await observer.query('CREATE TABLE writes (fence int, token int)');
-      }, 120_000);
-      afterAll(async () => {
-        await observer.close();
-        await database.stop();
-      });
+describe.for(TESTED)('$name', ({ name, dialect, documentedAs }) => {
+  let database: Database;
+  let observer: Session;
+  const isInstalled = name === 'SQLite' || SERVERS.includes(name);
 
-      describe.each(Object.entries(LIBRARIES[dialect] ?? {}))('%s', (libraryName, open) => {
-        const older: FencedLock = { name: "o'clock? $1", names: ['b', "o'clock? $1"], prefix: 'shop:', token: 7 };
-        const newer: FencedLock = { name: 'shop:b', token: 8 };
-        const queryOf = (variables: Variables): Query =>
-          evaluate(`${TEMPLATE}\nreturn ${lineFor(libraryName, documentedAs)}`, variables) as Query;
+  describe.runIf(isInstalled)('with a fence table', () => {
+    beforeAll(async () => {
+      database = await openDatabase(name);
+      observer = await database.connect();
+      await observer.query('CREATE TABLE writes (fence int, token int)');
+    }, 120_000);
+    afterAll(async () => {
+      await observer.close();
+      await database.stop();
+    });
 
-        /** Each test has its own fence table, because a warning is emitted only once per table. */
-        async function setUp(): Promise<{
-          readonly library: Library;
-          readonly fence: SqlFence;
-          readonly table: string;
-          readonly write: (lock: FencedLock, query: Query) => unknown;
-          readonly guardAndWrite: (lock: FencedLock) => Promise<unknown>;
-          readonly written: () => Promise<unknown[]>;
-        }> {
-          const id = ++tables;
-          const table = `fences_${id}`;
-          const fence = sqlFence(dialect, { table });
-          await observer.query(fence.createTable);
-          const library = await open(database.place);
-          onTestFinished(async () => {
-            await library.close();
-          });
-          const returning = dialect === 'sqlite' ? ' RETURNING token' : '';
-          const write = ({ token }: FencedLock, query: Query): unknown =>
-            query(`INSERT INTO writes VALUES (${id}, ${token})${returning}`, []);
-          // The transactions of better-sqlite3 must not return a promise.
-          const guardAndWrite = (lock: FencedLock): Promise<unknown> =>
-            library.transaction((variables) => {
-              const query = queryOf(variables);
-              return fence.guard(lock, query)?.then(() => write(lock, query)) ?? write(lock, query);
-            });
-          const written = async (): Promise<unknown[]> => {
-            const rows = await rowsOf(observer.query(`SELECT token FROM writes WHERE fence = ${id} ORDER BY token`));
-            return rows.map((row) => row['token']);
-          };
-          return { library, fence, table, write, guardAndWrite, written };
-        }
+    describe.each(Object.entries(LIBRARIES[dialect] ?? {}))('%s', (libraryName, open) => {
+      const older: FencedLock = { name: "o'clock? $1", names: ['b', "o'clock? $1"], prefix: 'shop:', token: 7 };
+      const newer: FencedLock = { name: 'shop:b', token: 8 };
+      const queryOf = (variables: Variables): Query =>
+        evaluate(`${TEMPLATE}\nreturn ${lineFor(libraryName, documentedAs)}`, variables) as Query;
 
-        test('the documented fence.guard() snippet for each SQL library lets the current holder write, and rejects a former holder', async () => {
-          const warnings = recordWarnings();
-          const { guardAndWrite, written } = await setUp();
-          await guardAndWrite(older);
-          await guardAndWrite(newer);
-          await guardAndWrite(newer);
-          const error = await guardAndWrite(older).catch((reason: unknown) => reason);
-          expect(error).toBeInstanceOf(StaleToken);
-          expect(error).toMatchObject({ lockName: 'b', token: 7, highest: 8 });
-          expect(await written()).toEqual([7, 8, 8]);
-          expect(warnings).toEqual([]);
+      /** Each test has its own fence table, because a warning is emitted only once per table. */
+      async function setUp(): Promise<{
+        readonly library: Library;
+        readonly fence: SqlFence;
+        readonly table: string;
+        readonly write: (lock: FencedLock, query: Query) => unknown;
+        readonly guardAndWrite: (lock: FencedLock) => Promise<unknown>;
+        readonly written: () => Promise<unknown[]>;
+      }> {
+        const id = ++tables;
+        const table = `fences_${id}`;
+        const fence = sqlFence(dialect, { table });
+        await observer.query(fence.createTable);
+        const library = await open(database.place);
+        onTestFinished(async () => {
+          await library.close();
         });
-
-        if (dialect !== 'postgresql') return;
-
-        test('fence.guard() outside a transaction warns once, or rejects with `requireTransaction`', async () => {
-          const warnings = recordWarnings();
-          const { library, fence, table } = await setUp();
-          const strict = sqlFence(dialect, { table, requireTransaction: true });
-          await library.transaction(async (variables) => {
-            await strict.guard({ name: 'inside', token: 1 }, queryOf(variables));
-            await fence.guard(newer, queryOf(library.outside));
-            await fence.guard(newer, queryOf(library.outside));
+        const returning = dialect === 'sqlite' ? ' RETURNING token' : '';
+        const write = ({ token }: FencedLock, query: Query): unknown =>
+          query(`INSERT INTO writes VALUES (${id}, ${token})${returning}`, []);
+        // The transactions of better-sqlite3 must not return a promise.
+        const guardAndWrite = (lock: FencedLock): Promise<unknown> =>
+          library.transaction((variables) => {
+            const query = queryOf(variables);
+            return fence.guard(lock, query)?.then(() => write(lock, query)) ?? write(lock, query);
           });
-          expect(warnings).toEqual([expect.stringContaining('"shop:b" ran outside a transaction')]);
-          await expect(strict.guard(newer, queryOf(library.outside))).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
-        });
+        const written = async (): Promise<unknown[]> => {
+          const rows = await rowsOf(observer.query(`SELECT token FROM writes WHERE fence = ${id} ORDER BY token`));
+          return rows.map((row) => row['token']);
+        };
+        return { library, fence, table, write, guardAndWrite, written };
+      }
 
-        test('a former lock holder cannot commit its PostgreSQL transaction even if it does not await fence.guard()', async () => {
-          const { library, fence, write, guardAndWrite, written } = await setUp();
-          await guardAndWrite(newer);
-          let guarded: Promise<unknown> | undefined;
-          const transaction = library.transaction(async (variables) => {
-            guarded = fence.guard(older, queryOf(variables))?.catch((error: unknown) => error);
-            await write(older, queryOf(variables));
-          });
-          // Prisma resolves: it batches both statements, and reports only the guard's failure.
-          await transaction.catch(() => {});
-          expect(await guarded).toBeInstanceOf(StaleToken);
-          expect(await written()).toEqual([8]);
-        });
-
-        test('the current lock holder can commit without awaiting fence.guard(), but gets a warning', async () => {
-          const warnings = recordWarnings();
-          const { library, fence, write, written } = await setUp();
-          await library.transaction(async (variables) => {
-            void fence.guard(newer, queryOf(variables));
-            await write(newer, queryOf(variables));
-          });
-          expect(await written()).toEqual([8]);
-          expect(warnings).toEqual([expect.stringContaining('was not awaited')]);
-        });
+      test('the documented fence.guard() snippet for each SQL library lets the current holder write, and rejects a former holder', async () => {
+        const warnings = recordWarnings();
+        const { guardAndWrite, written } = await setUp();
+        await guardAndWrite(older);
+        await guardAndWrite(newer);
+        await guardAndWrite(newer);
+        const error = await guardAndWrite(older).catch((reason: unknown) => reason);
+        expect(error).toBeInstanceOf(StaleToken);
+        expect(error).toMatchObject({ lockName: 'b', token: 7, highest: 8 });
+        expect(await written()).toEqual([7, 8, 8]);
+        expect(warnings).toEqual([]);
       });
 
       if (dialect !== 'postgresql') return;
 
-      test('the pg example of docs/guides/fencing.md rejects a former lock holder, and returns its connection to the pool', async () => {
+      test('fence.guard() outside a transaction warns once, or rejects with `requireTransaction`', async () => {
         const warnings = recordWarnings();
-        const pool = new pg.Pool({ host: database.place, user: 'postgres', max: 1 });
-        onTestFinished(() => pool.end());
-        await pool.query(`${sqlFence(dialect).createTable} CREATE TABLE seats (id int, taken boolean)`);
-        const example = (token: number): unknown => {
-          const client = { withLock: (name: string, body: (lock: FencedLock) => unknown) => body({ name, token }) };
-          return evaluate(`return (async () => {${POOL_EXAMPLE?.replace(/^import .*/, '')}})()`, {
-            client,
-            pool,
-            sqlFence,
-          });
-        };
-        await example(8);
-        await expect(example(7)).rejects.toBeInstanceOf(StaleToken);
-        await example(9);
-        expect(warnings).toEqual([]);
+        const { library, fence, table } = await setUp();
+        const strict = sqlFence(dialect, { table, requireTransaction: true });
+        await library.transaction(async (variables) => {
+          await strict.guard({ name: 'inside', token: 1 }, queryOf(variables));
+          await fence.guard(newer, queryOf(library.outside));
+          await fence.guard(newer, queryOf(library.outside));
+        });
+        expect(warnings).toEqual([expect.stringContaining('"shop:b" ran outside a transaction')]);
+        await expect(strict.guard(newer, queryOf(library.outside))).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+      });
+
+      test('a former lock holder cannot commit its PostgreSQL transaction even if it does not await fence.guard()', async () => {
+        const { library, fence, write, guardAndWrite, written } = await setUp();
+        await guardAndWrite(newer);
+        let guarded: Promise<unknown> | undefined;
+        const transaction = library.transaction(async (variables) => {
+          guarded = fence.guard(older, queryOf(variables))?.catch((error: unknown) => error);
+          await write(older, queryOf(variables));
+        });
+        // Prisma resolves: it batches both statements, and reports only the guard's failure.
+        await transaction.catch(() => {});
+        expect(await guarded).toBeInstanceOf(StaleToken);
+        expect(await written()).toEqual([8]);
+      });
+
+      test('the current lock holder can commit without awaiting fence.guard(), but gets a warning', async () => {
+        const warnings = recordWarnings();
+        const { library, fence, write, written } = await setUp();
+        await library.transaction(async (variables) => {
+          void fence.guard(newer, queryOf(variables));
+          await write(newer, queryOf(variables));
+        });
+        expect(await written()).toEqual([8]);
+        expect(warnings).toEqual([expect.stringContaining('was not awaited')]);
       });
     });
-  },
-);
+
+    if (dialect !== 'postgresql') return;
+
+    test('the pg example of docs/guides/fencing.md rejects a former lock holder, and returns its connection to the pool', async () => {
+      const warnings = recordWarnings();
+      const pool = new pg.Pool({ host: database.place, user: 'postgres', max: 1 });
+      onTestFinished(() => pool.end());
+      await pool.query(`${sqlFence(dialect).createTable} CREATE TABLE seats (id int, taken boolean)`);
+      const example = (token: number): unknown => {
+        const client = { withLock: (name: string, body: (lock: FencedLock) => unknown) => body({ name, token }) };
+        return evaluate(`return (async () => {${POOL_EXAMPLE?.replace(/^import .*/, '')}})()`, {
+          client,
+          pool,
+          sqlFence,
+        });
+      };
+      await example(8);
+      await expect(example(7)).rejects.toBeInstanceOf(StaleToken);
+      await example(9);
+      expect(warnings).toEqual([]);
+    });
+  });
+});
 
 const hasSqlite = Number(process.versions.node.split('.')[0]) >= 24;
 const nodeWithSqlite = hasSqlite ? process.execPath : process.env['LOCKD_OTHER_NODE'];
