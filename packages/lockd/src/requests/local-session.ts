@@ -38,7 +38,7 @@ export class LocalSession implements CommandOwner {
   isReattaching = false;
   /** Whether a snapshot has replaced entries that this attachment should have been notified of. */
   hasMissedEvents = false;
-  /** Whether this connection may have missed a loss, and the client has not yet shown that it saw `attached`. */
+  /** Whether this connection may have missed a notification, and no renewal has confirmed `attached` yet. */
   isUnconfirmed = false;
   /**
    * Highest sequence number that the client has sent, and highest that was answered, since the session attached here.

@@ -189,7 +189,7 @@ export class Sessions {
     if (local === undefined || local.hasMissedEvents) return undefined;
     if (isWaiting) return local.isUnconfirmed ? undefined : local;
     if (local === this.#superseded.get(session)) return undefined;
-    // A client that waits for nothing has seen `attached`, and asks about its locks.
+    // This renewal shows that the client has received `attached`, after which it checks its locks with `ask`.
     local.isUnconfirmed = false;
     return !local.isStale || local.isReattaching ? local : undefined;
   }
@@ -555,7 +555,7 @@ export class Sessions {
     return local?.responder === responder ? local : undefined;
   }
 
-  /** Sends news that can concern a held lock to every connection that may renew the session. */
+  /** Sends a notification about the session or its locks to every connection that may renew the session. */
   #notify(session: number, message: ServerMessage): void {
     this.#attached.get(session)?.responder.send(message);
     this.#superseded.get(session)?.responder.send(message);
