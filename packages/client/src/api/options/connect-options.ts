@@ -139,8 +139,9 @@ export interface ConnectOptions {
    */
   readonly requestTimeout?: DurationSetting | undefined;
   /**
-   * How long `close` and the end of an `await using` block wait for releases to be acknowledged. A timeout is reported
-   * to `onReleaseError`.
+   * How long `close` and the end of an `await using` block wait for releases to be acknowledged. For `close`, this
+   * includes the wait for functions to return after their signals have aborted. A timeout is reported to
+   * `onReleaseError`.
    *
    * @defaultValue `'5s'`
    */
