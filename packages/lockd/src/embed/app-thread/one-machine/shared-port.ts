@@ -70,7 +70,7 @@ export async function watchCheckouts({ dataDir, port }: Port, prefix: string, cl
       if (reason === undefined) continue;
       warnOnce(
         'LOCKD_SHARED_PORT',
-        `${printableJson(own.name)} in ${own.folder} shares its locks, schedules and \`once\` records with its checkout in ${other.folder}, which has used the port ${port} within the last hour. Give each checkout its own \`port\`, and its own \`dataDir\` if that is set. This does not count as a deploy, because ${reason}`,
+        `${printableJson(own.name)} in ${own.folder} shares its locks, schedules and \`once\` records with its checkout in ${other.folder}, which has used the data directory ${dataDir} within the last hour. Give each checkout its own \`port\`, and its own \`dataDir\` if that is set. This does not count as a deploy, because ${reason}`,
         `${own.folder} ${port}`,
       );
     }

@@ -43,6 +43,12 @@ test.each([
   expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^"shop" in .* with its checkout in /)));
 });
 
+test('the warning names the shared data directory, because the ports may differ', async () => {
+  const { dataDir, warnings, startIn } = setUp();
+  for (const start of ['a git', 'b git']) await startIn(start);
+  expect(warnings).toEqual([including(`has used the data directory ${dataDir} `)]);
+});
+
 const DEPLOYED = ['copy', 'copy production', 'git production', 'git staging'];
 
 test.each(DEPLOYED)('slow deploys, a rollback and a failed deploy (%s) cause no warning', async (kind) => {
