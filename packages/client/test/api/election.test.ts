@@ -106,18 +106,19 @@ test('a loop that retries election.run() after close() does not starve the event
 
 test('with the hot reloading example of the development guide, reloaded code leads only after the old code has stopped', async () => {
   const guide = readFileSync(new URL('../../../../docs/guides/development.md', import.meta.url), 'utf8');
-  const [, recipe] = /## Hot reloading.*?```js\nimport .*?\n(.*?)```/s.exec(guide) ?? [];
+  const [, recipe] = /## Hot reloading.*?```js\nimport .*?\n\n(.*?)```/s.exec(guide) ?? [];
   const { world, cluster } = await connected();
   const events: string[] = [];
-  const application = createContext({ embed: () => connecting(world, cluster) });
+  const application = createContext({ embed: () => connecting(world, cluster), process: { env: {} } });
   for (const version of [1, 2, 3]) {
-    const tick = async (term: HeldLock) => {
+    const sleep = async (_ms: number, _value: undefined, { signal }: { signal: AbortSignal }) => {
       events.push(`${version} leads`);
-      await untilTold(term);
+      await new Promise((resolve) => signal.addEventListener('abort', resolve));
       await new Promise<void>((resolve) => world.clock.after(500, resolve));
       events.push(`${version} stops`);
+      signal.throwIfAborted();
     };
-    const loading = outcome(runInContext(`async (tick) => {${recipe}}`, application)(tick));
+    const loading = outcome(runInContext(`async (sleep) => {${recipe}}`, application)(sleep));
     await world.advance(1000);
     expect(loading.state).toBe('fulfilled');
   }
