@@ -119,6 +119,13 @@ describe.each([...pages].filter(([page]) => page.startsWith('docs/api/')))('%s',
     expect(found(text, /\b(?:since|before|than|until|from|only|in|lockd|version) 0\.\d+\b(?! m?s\b)/gi)).toEqual([]);
   });
 
+  test('has a heading for each option that a signature declares inline', () => {
+    const headings = [...text.matchAll(/^(\w+)\([^)]*?options\??: \{ (.*?) \}/gm)].flatMap(([, call, options = '']) =>
+      found(options, /(\w+)\??:/g).map((option) => `#### ${call} option ${option}\n`),
+    );
+    expect(headings.filter((heading) => !text.includes(heading))).toEqual([]);
+  });
+
   test('has a different anchor for each heading', () => {
     const anchors = (text.match(/(?<=^##+ ).*/gm) ?? []).map((heading) => heading.toLowerCase().replaceAll('.', ''));
     expect(anchors.filter((anchor, at) => anchors.indexOf(anchor) !== at)).toEqual([]);

@@ -128,6 +128,13 @@ function typesUsedBy(reflection, found = new Set()) {
 const inlineMembersOf = ({ type }) =>
   type?.type === 'intersection' ? type.types.flatMap(({ declaration }) => declaration?.children ?? []) : [];
 
+/** Returns the options that a method declares in its own signature. One that only narrows a named type has no text. */
+const inlineOptionsOf = ({ signatures = [] }) =>
+  signatures
+    .flatMap(({ parameters = [] }) => parameters)
+    .flatMap((parameter) => parameter.type.declaration?.children ?? inlineMembersOf(parameter))
+    .filter(({ comment }) => comment !== undefined);
+
 const membersOf = (declaration) =>
   [...(declaration.children ?? []), ...inlineMembersOf(declaration)].filter(
     ({ kind, flags }) => kind !== Constructor && !flags.isStatic,
@@ -270,6 +277,10 @@ class Page {
         .flatMap((member) => [
           `### ${name}.${member.name}`,
           ...(member.kind === Method ? this.#calls(member) : this.#property(member, isOptions)),
+          ...inlineOptionsOf(member).flatMap((option) => [
+            `#### ${member.name} option ${option.name}`,
+            ...this.#property(option, true),
+          ]),
         ]),
     ];
   }

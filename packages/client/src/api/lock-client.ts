@@ -246,7 +246,13 @@ export class LockClient implements AsyncDisposable {
    * await exports.withPermit(() => runExport());
    * ```
    */
-  semaphore(name: string, options: { readonly limit: number }): Semaphore;
+  semaphore(
+    name: string,
+    options: {
+      /** How many permits can be held at a time, by all clients together. */
+      readonly limit: number;
+    },
+  ): Semaphore;
   semaphore(name: string, options: number | { readonly limit: number }): Semaphore {
     checkOptions('semaphore', options, this.#core.isStrict);
     return new Semaphore(name, typeof options === 'number' ? options : options?.limit, this.#parts);
@@ -256,9 +262,6 @@ export class LockClient implements AsyncDisposable {
    * Returns a countdown latch, which lets clients wait until `count` tasks have finished. Each task calls `countDown`
    * with a key: a string that identifies the task. The latch opens when `count` distinct keys have been counted.
    *
-   * When no new key has been counted for the duration `keep` (default 24 hours), the latch resets, whether it is open
-   * or not. If clients pass different values of `keep`, the value of the client that counted last applies.
-   *
    * @example
    * ```ts
    * const shards = client.latch('import:2026-12-24', { count: 3 });
@@ -266,7 +269,20 @@ export class LockClient implements AsyncDisposable {
    * await shards.wait({ wait: '1h' });
    * ```
    */
-  latch(name: string, options: { readonly count: number; readonly keep?: Duration | undefined }): Latch {
+  latch(
+    name: string,
+    options: {
+      /** How many distinct keys open the latch. */
+      readonly count: number;
+      /**
+       * When no new key has been counted for this long, the latch resets, whether it is open or not. If clients pass
+       * different values, the value of the client that counted last applies.
+       *
+       * @defaultValue '24h'
+       */
+      readonly keep?: Duration | undefined;
+    },
+  ): Latch {
     checkOptions('latch', options, true);
     return new Latch(name, options?.count, options?.keep, this.#parts);
   }
@@ -546,9 +562,8 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Lists the names in use that start with `prefix`, in sorted order. Returns at most `limit` names (default 1,000),
-   * starting after the name `after`. If the result has fewer than `limit` names, no more names follow. The names are
-   * read in pages of 1,000, and the read of each page is linearizable.
+   * Lists the names in use that start with `prefix`, in sorted order. The names are read in pages of 1,000, and the
+   * read of each page is linearizable.
    *
    * @example
    * ```ts
@@ -557,7 +572,16 @@ export class LockClient implements AsyncDisposable {
    */
   async list(
     prefix = '',
-    options: { readonly limit?: number; readonly after?: string } & CallOptions = {},
+    options: {
+      /**
+       * The most names to return. If the result has fewer, no more names follow.
+       *
+       * @defaultValue 1000
+       */
+      readonly limit?: number;
+      /** Returns only the names that sort after this one. To continue a list, pass its last name. */
+      readonly after?: string;
+    } & CallOptions = {},
   ): Promise<NameInfo[]> {
     checkOptions('list', options, this.#core.isStrict);
     const bounds = boundsOf(options);

@@ -40,7 +40,7 @@ export const WARNINGS = {
   },
   LOCKD_LEADER_RETURNED: {
     meaning:
-      "A leader's function has returned or thrown while it held its term, and nothing had asked it to stop. `term.signal` never aborts, so work that it has left running can run on every instance.",
+      "A leader's function has returned or thrown while it held its term, and nothing had asked it to stop. `term.signal` never aborts, so work that it has left running can run on every instance. If the function has thrown, `run` also rejects with that error, which ends the process unless you handle it.",
     cure: 'Wait for the abort, and then stop the work. To resign on purpose, `await term.release()` first.',
   },
   LOCKD_LEADER_RESTARTS: {
