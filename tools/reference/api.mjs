@@ -128,7 +128,10 @@ function typesUsedBy(reflection, found = new Set()) {
 const inlineMembersOf = ({ type }) =>
   type?.type === 'intersection' ? type.types.flatMap(({ declaration }) => declaration?.children ?? []) : [];
 
-/** Returns the options that a method declares in its own signature. One that only narrows a named type has no text. */
+/**
+ * Returns the documented options that a method declares in its own signature. An overload may narrow an option of a
+ * named type without a docstring, and that option already has a heading.
+ */
 const inlineOptionsOf = ({ signatures = [] }) =>
   signatures
     .flatMap(({ parameters = [] }) => parameters)

@@ -260,7 +260,8 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Returns a countdown latch, which lets clients wait until `count` tasks have finished. Each task calls `countDown`
-   * with a key: a string that identifies the task. The latch opens when `count` distinct keys have been counted.
+   * with a key: a string that identifies the task. The latch opens when `count` distinct keys have been counted. It
+   * resets when no new key has been counted for the duration `keep` (default 24 hours).
    *
    * @example
    * ```ts
@@ -562,8 +563,8 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Lists the names in use that start with `prefix`, in sorted order. The names are read in pages of 1,000, and the
-   * read of each page is linearizable.
+   * Lists the names in use that start with `prefix`, in sorted order. Returns at most `limit` names (default 1,000).
+   * The names are read in pages of 1,000, and the read of each page is linearizable.
    *
    * @example
    * ```ts
@@ -574,7 +575,7 @@ export class LockClient implements AsyncDisposable {
     prefix = '',
     options: {
       /**
-       * The most names to return. If the result has fewer, no more names follow.
+       * The maximum number of names to return. If the result has fewer, no more names follow.
        *
        * @defaultValue 1000
        */
