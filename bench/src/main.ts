@@ -1,27 +1,19 @@
 #!/usr/bin/env node
-import { Command, InvalidArgumentError, Option } from 'commander';
+import { Command, Option } from 'commander';
 import { count, names, positiveNumber, wholeNumber, wholeNumbers } from './cli-options.ts';
 import { type CompareOptions, compare } from './compare.ts';
 import { type CommonOptions, runReport } from './run-report.ts';
-import { runAccess } from './scenarios/access.ts';
 import { runAgainst } from './scenarios/against.ts';
-import { runClusterSize } from './scenarios/cluster-size.ts';
 import { type ContentionOptions, runContention } from './scenarios/contention.ts';
 import type { Timing } from './scenarios/context.ts';
 import { type CostOptions, runCost } from './scenarios/cost.ts';
-import { type CountsOptions, runCounts } from './scenarios/counts.ts';
 import { type CrashOptions, runCrash } from './scenarios/crash.ts';
 import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
 import { type FleetOptions, type LearnersOptions, runFleet, runLearners } from './scenarios/fleet.ts';
-import { DIMENSIONS, type Dimension, runGrowth } from './scenarios/growth.ts';
 import { runHeldLocks } from './scenarios/held-locks.ts';
-import { runHttp } from './scenarios/http.ts';
 import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
-import { type MicroScenarioOptions, runMicroScenario } from './scenarios/micro.ts';
 import { type NetworkLatencyOptions, runNetworkLatency } from './scenarios/network-latency.ts';
 import { runSchedules, type SchedulesOptions } from './scenarios/schedules.ts';
-import { runSessions } from './scenarios/sessions.ts';
-import { runSoak, type SoakOptions } from './scenarios/soak.ts';
 import { runStability, type StabilityOptions } from './scenarios/stability.ts';
 import { runWithLock } from './scenarios/with-lock.ts';
 import { distantLockdSystem } from './systems/distant-lockd.ts';
@@ -92,12 +84,6 @@ function withRounds(command: Command, workers: string): Command {
 
 function timingOf(options: Omit<TimingOptions, 'nodes'>): Timing {
   return { repeats: options.repeats, warmUpMs: options.warmUp * 1000, measureMs: options.seconds * 1000 };
-}
-
-function dimensionNamed(name: string): Dimension {
-  const found = DIMENSIONS.find((dimension) => dimension === name);
-  if (found === undefined) throw new InvalidArgumentError(`one of ${DIMENSIONS.join(', ')} is expected.`);
-  return found;
 }
 
 /** Adds the options of the throughput, contention and failover benchmarks. */
@@ -254,27 +240,6 @@ withCommon(program.command('crash'))
     await runReport(options, (context) => runCrash(context, options));
   });
 
-withCommon(program.command('counts'))
-  .description('JavaScript calls, system calls and thread-pool jobs of one withLock on a quiet cluster')
-  .option('--seconds <s>', 'length of each period with calls, and of each idle one', positiveNumber, 5)
-  .option('--top <n>', 'how many of the most-called functions are listed', count, 25)
-  .option('--checkout <dir>', 'count in another checkout, which must be built')
-  .action(async (options: CommonOptions & CountsOptions) => {
-    await runReport(options, (context) => runCounts(context, options));
-  });
-
-withRounds(program.command('http'), '1,64')
-  .description("the HTTP API beside etcd's JSON gateway")
-  .action(async (options: RoundsOptions) => {
-    await runReport(options, (context) => runHttp(context, { ...options, ...timingOf(options) }));
-  });
-
-withRounds(program.command('access'), '256')
-  .description('throughput with an access file of 100 credentials, and without one')
-  .action(async (options: RoundsOptions) => {
-    await runReport(options, (context) => runAccess(context, { ...options, ...timingOf(options) }));
-  });
-
 withCommon(program.command('held-locks').alias('w4'))
   .description('many held locks: time, memory per lock and node, snapshot, restart')
   .option('--held <n>', 'locks to hold', wholeNumber, 100_000)
@@ -283,37 +248,6 @@ withCommon(program.command('held-locks').alias('w4'))
   .action(async (options: CommonOptions & { held: number; million?: boolean; nodes: number }) => {
     const held = options.million === true ? 1_000_000 : options.held;
     await runReport(options, (context) => runHeldLocks(context, { held, nodes: options.nodes }));
-  });
-
-withTiming(withCommon(program.command('sessions').alias('w5')))
-  .description('many sessions: memory, renewals a second')
-  .option('--sessions <n>', 'sessions to open', wholeNumber, 100_000)
-  .action(async (options: CommonOptions & TimingOptions & { sessions: number }) => {
-    await runReport(options, (context) => runSessions(context, { ...timingOf(options), ...options }));
-  });
-
-withTiming(withCommon(program.command('growth').alias('w6')))
-  .description('growth: does an operation cost the same with 10 and 100 times as much of everything?')
-  .option('--base <n>', 'size at the first step', wholeNumber, 1000)
-  .addOption(
-    new Option('--of <list>', 'what grows')
-      .argParser((text: string) => text.split(',').map((name) => dimensionNamed(name.trim())))
-      .default(DIMENSIONS, DIMENSIONS.join(', ')),
-  )
-  .action(async (options: CommonOptions & TimingOptions & { base: number; of: readonly Dimension[] }) => {
-    await runReport(options, (context) =>
-      runGrowth(context, { ...timingOf(options), ...options, dimensions: options.of }),
-    );
-  });
-
-withTiming(withCommon(program.command('cluster-size').alias('w7')))
-  .description('uncontended throughput on clusters of 3, 5 and 7 nodes')
-  .option('--sizes <list>', 'sizes of the clusters', wholeNumbers, [3, 5, 7])
-  .option('--workers <list>', 'concurrent workers of the uncontended load', wholeNumbers, [1, 64, 256])
-  .action(async (options: CommonOptions & TimingOptions & { sizes: readonly number[]; workers: readonly number[] }) => {
-    await runReport(options, (context) =>
-      runClusterSize(context, { ...timingOf(options), sizes: options.sizes, workers: options.workers }),
-    );
   });
 
 withCommon(program.command('network-latency').alias('w8'))
@@ -394,22 +328,6 @@ withCommon(program.command('schedules'))
   .option('--count <n>', 'schedules whose start and tick are measured', wholeNumber, 10_000)
   .action(async (options: CommonOptions & SchedulesOptions) => {
     await runReport(options, (context) => runSchedules(context, options));
-  });
-
-withCommon(program.command('soak'))
-  .description('memory and disk space of embed() after each of many snapshots')
-  .option('--snapshots <n>', 'snapshots to wait for', wholeNumber, 10)
-  .action(async (options: CommonOptions & SoakOptions) => {
-    await runReport(options, (context) => runSoak(context, options));
-  });
-
-withCommon(program.command('micro'))
-  .description('hot paths by themselves, in this process: codec, core step, table apply, storage append')
-  .option('--operations <n>', 'operations in each sample', wholeNumber, 20_000)
-  .option('--samples <n>', 'samples of each path', wholeNumber, 7)
-  .option('--only <text>', 'paths whose name contains this')
-  .action(async (options: CommonOptions & MicroScenarioOptions) => {
-    await runReport(options, (context) => runMicroScenario(context, options));
   });
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {

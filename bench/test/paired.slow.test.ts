@@ -1,10 +1,7 @@
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createScratch } from '../src/processes/scratch.ts';
-import { runAccess } from '../src/scenarios/access.ts';
 import { runAgainst } from '../src/scenarios/against.ts';
-import { runCounts } from '../src/scenarios/counts.ts';
-import { runHttp } from '../src/scenarios/http.ts';
 import { countErrors } from '../src/scenarios/measure.ts';
 import type { Row } from '../src/scenarios/paired.ts';
 import { runWithLock } from '../src/scenarios/with-lock.ts';
@@ -46,25 +43,7 @@ test('the with-lock benchmark acquires and releases locks without errors on stan
   ]);
 }, 600_000);
 
-test('the http benchmark acquires and releases locks through the HTTP API without errors', async () => {
-  const { data } = await runHttp(contextOfTest(), BRIEF);
-  expect(working(data)).toContain('lockd /v1/acquire');
-}, 600_000);
-
-test('the access control benchmark acquires and releases locks without errors, with and without an access file', async () => {
-  const { data } = await runAccess(contextOfTest(), BRIEF);
-  expect(working(data)).toEqual(['no access file', '100 credentials', 'no access file, second cluster']);
-}, 600_000);
-
 test('the benchmark option --against measures acquire() and withLock() in both of the compared builds', async () => {
   const { data } = await runAgainst(contextOfTest(), ROOT, { ...BRIEF, nodes: 1 });
   expect(working(data)).toHaveLength(4);
-}, 600_000);
-
-test('the benchmark that counts function calls finds one withLock() call per operation, and thread-pool jobs on the leader and followers', async () => {
-  const { data } = await runCounts(contextOfTest(), { seconds: 3.5, top: 5000 });
-  const { totals, mostCalled } = data as Record<'totals' | 'mostCalled', Record<string, Record<string, number>>>;
-  expect(Object.entries(mostCalled).find(([name]) => name.endsWith(' withLock'))?.[1]['client']).toBeCloseTo(1, 0);
-  expect(totals['thread-pool jobs']?.['leader']).toBeGreaterThan(1);
-  expect(totals['thread-pool jobs']?.['followers']).toBeGreaterThan(2);
 }, 600_000);

@@ -20,11 +20,6 @@ export async function connectDriver(spec: DriverSpec, options: ConnectOptions): 
       return (await import('./pipeline-driver.ts')).connectPipeline(spec, options);
     case 'memory':
       return createMemoryDriver();
-    case 'lockd-http':
-      return (await import('./http-drivers.ts')).connectLockdHttp(spec, options);
-    case 'etcd-http':
-    case 'etcd-http-txn':
-      return (await import('./http-drivers.ts')).connectEtcdHttp(spec, options);
     default:
       throw new Error(`${spec.type} cannot acquire and release separately`);
   }

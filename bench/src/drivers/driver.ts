@@ -11,9 +11,6 @@ export interface DriverSpec {
     | 'redlock'
     | 'pipeline'
     | 'memory'
-    | 'lockd-http'
-    | 'etcd-http'
-    | 'etcd-http-txn'
     | 'with-lock'
     | 'embedded'
     | 'redlock-using'
@@ -34,7 +31,7 @@ export interface DriverSpec {
   readonly library?: string;
   /** The retry options of `redlock` or `proper-lockfile`, as that package takes them. */
   readonly retry?: Readonly<Record<string, number | boolean>>;
-  readonly clientOptions?: Pick<ClientOptions, 'awaitRelease' | 'credentials' | 'secret'>;
+  readonly clientOptions?: Pick<ClientOptions, 'awaitRelease' | 'secret'>;
   readonly embedOptions?: Pick<EmbedOptions, 'port' | 'secret' | 'dataDir' | 'onCrash'>;
 }
 

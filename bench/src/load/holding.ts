@@ -1,6 +1,5 @@
 import type { LockDriver } from '../drivers/driver.ts';
 import { Histogram } from '../measure/histogram.ts';
-import { pause } from '../processes/children.ts';
 import { ErrorCounts } from './errors.ts';
 import type { Workload, WorkloadResult } from './workload.ts';
 
@@ -52,24 +51,6 @@ export class Holding {
     };
     await Promise.all(Array.from({ length: inFlight }, (_, worker) => work(worker)));
     return this.#result(released, begun, new Histogram(), errors);
-  }
-
-  /**
-   * Acquires one lock, and queues `count` more requests for it. Those requests are never awaited: they stay queued
-   * until the process exits.
-   */
-  async queue(workload: Extract<Workload, { type: 'queue' }>): Promise<WorkloadResult> {
-    const errors = new ErrorCounts();
-    const begun = performance.now();
-    const name = `${workload.prefix}/queue`;
-    this.#handles.push(await this.#driver.acquire(0, name));
-    for (let waiter = 0; waiter < workload.count; waiter++) {
-      this.#driver.acquire(waiter, name).catch((error: unknown) => errors.add(error));
-      // Pause after each batch of requests, because a client may have only a limited number of unanswered requests.
-      if (waiter % 500 === 499) await pause(20);
-    }
-    await pause(500);
-    return this.#result(workload.count, begun, new Histogram(), errors);
   }
 
   #result(count: number, begun: number, acquire: Histogram, errors: ErrorCounts): WorkloadResult {

@@ -9,14 +9,12 @@ import { runCycles } from './cycles.ts';
 import { GapMonitor } from './gap-monitor.ts';
 import { Holding } from './holding.ts';
 import type { LoadAnswer, LoadMessage, LoadRequest, RequestMessage } from './messages.ts';
-import { RawSessions } from './raw-sessions.ts';
 import { compete } from './sections.ts';
 import type { Workload, WorkloadResult } from './workload.ts';
 
 let driver: LockDriver | SectionDriver | undefined;
 let watch: GapMonitor | undefined;
 let holding: Holding | undefined;
-let sessions: RawSessions | undefined;
 
 function send(message: LoadMessage): void {
   process.send?.(message);
@@ -43,7 +41,6 @@ async function serve(request: LoadRequest): Promise<LoadAnswer> {
       watch = undefined;
       return undefined;
     case 'close':
-      sessions?.close();
       await driver?.close();
       return undefined;
   }
@@ -51,14 +48,6 @@ async function serve(request: LoadRequest): Promise<LoadAnswer> {
 
 async function run(workload: Workload): Promise<WorkloadResult | undefined> {
   const onPhase = (phase: 'measuring' | 'measured'): void => send({ type: 'phase', phase });
-  if (workload.type === 'open-sessions') {
-    sessions ??= new RawSessions();
-    return sessions.open(workload);
-  }
-  if (workload.type === 'renew-sessions') {
-    if (sessions === undefined) throw new Error('no sessions are open');
-    return sessions.renew(workload, onPhase);
-  }
   if (driver === undefined) throw new Error('not connected');
   if (workload.type === 'cycles') return runCycles(driver, workload, onPhase);
   if ('run' in driver || holding === undefined) throw new Error(`${workload.type} needs a driver that holds locks`);
@@ -72,8 +61,6 @@ async function run(workload: Workload): Promise<WorkloadResult | undefined> {
       return holding.hold(workload);
     case 'release-all':
       return holding.releaseAll(workload.inFlight);
-    case 'queue':
-      return holding.queue(workload);
   }
 }
 

@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { LIMITS, OPERATION, type RawMessage, REPLY, TYPE } from '@lockd/client/protocol';
-import type { RawClient } from '@lockd/testkit/raw-client';
-import { connectRaw } from './raw-sessions.ts';
+import { LIMITS, msgpackCodec, OPERATION, type RawMessage, REPLY, TYPE } from '@lockd/client/protocol';
+import { RawClient } from '@lockd/testkit/raw-client';
 
 /** The session TTL. It is long enough that no session needs a renewal during a measurement. */
 const TTL_MS = 3_600_000;
@@ -184,4 +183,16 @@ function bytesOf(operation: Operation): number {
 
 function errorText(error: RawMessage | undefined): string {
   return `${String(error?.[REPLY.error.code])}: ${String(error?.[REPLY.error.message])}`;
+}
+
+/**
+ * Opens a protocol connection with MessagePack, as the SDK does. Requests have no timeout, because some benchmarks
+ * block a node for a long time.
+ */
+function connectRaw(endpoint: string): Promise<RawClient> {
+  return RawClient.connect(
+    endpoint,
+    { client: 'lockd bench' },
+    { subprotocol: msgpackCodec.subprotocol, timeoutMs: Infinity },
+  );
 }

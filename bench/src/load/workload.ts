@@ -31,29 +31,7 @@ export type Workload =
       readonly count: number;
       readonly inFlight: number;
     }
-  | { readonly type: 'release-all'; readonly inFlight: number }
-  | {
-      /** Acquires one lock and sends `count` more requests for it. Ends once the service has had time to queue them. */
-      readonly type: 'queue';
-      readonly prefix: string;
-      readonly count: number;
-    }
-  | {
-      /**
-       * Opens `count` more lockd sessions, over as few connections as possible. The sessions are not renewed
-       * automatically, so they need a long TTL.
-       */
-      readonly type: 'open-sessions';
-      readonly endpoints: readonly string[];
-      readonly count: number;
-      readonly ttlMs: number;
-    }
-  | {
-      /** Renews all sessions that the `open-sessions` workload has opened, as fast as the leader responds. */
-      readonly type: 'renew-sessions';
-      readonly warmUpMs: number;
-      readonly measureMs: number;
-    };
+  | { readonly type: 'release-all'; readonly inFlight: number };
 
 /** A workload in which each worker repeatedly acquires and releases its own locks. One such pair is a cycle. */
 export interface CyclesWorkload {

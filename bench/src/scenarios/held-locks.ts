@@ -138,7 +138,7 @@ interface MeasuredNode extends NodeMemory {
   readonly liveBytes: number;
 }
 
-export async function readMemories(cluster: RunningLockd): Promise<readonly MeasuredNode[]> {
+async function readMemories(cluster: RunningLockd): Promise<readonly MeasuredNode[]> {
   const nodes: MeasuredNode[] = [];
   // Measure one node at a time, because the full garbage collection pauses the node. A cluster of three tolerates only
   // one paused node.
@@ -150,10 +150,10 @@ export async function readMemories(cluster: RunningLockd): Promise<readonly Meas
 }
 
 /** Returns a node's memory growth since `before`, in bytes per item. Returns `undefined` if `before` lacks the node. */
-export function growthPerItem(
+function growthPerItem(
   node: MeasuredNode,
   before: readonly MeasuredNode[],
-  what: 'liveBytes' | 'heapUsed' | 'external',
+  what: 'heapUsed' | 'external',
   count: number,
 ): number | undefined {
   const earlier = before.find(({ name }) => name === node.name);

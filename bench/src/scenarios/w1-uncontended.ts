@@ -83,7 +83,7 @@ const RAMP_UP_MS = 10_000;
  * Runs unmeasured load to warm up the JIT compilers of the servers and the load generator. Uncompiled code is several
  * times slower, and would distort the first samples.
  */
-export async function rampUp(context: Context, system: RunningSystem, load: LoadGenerator): Promise<void> {
+async function rampUp(context: Context, system: RunningSystem, load: LoadGenerator): Promise<void> {
   context.log(`warming up ${system.name} …`);
   await load.run({
     type: 'cycles',

@@ -66,7 +66,7 @@ function baselineOf(name: string): string {
   return Object.values(BASELINES).includes(name) ? name : (BASELINES[name] ?? BASELINE);
 }
 
-export const QUIET_CALLS_PER_SECOND = 20;
+const QUIET_CALLS_PER_SECOND = 20;
 
 export async function runWithLock(context: Context, options: WithLockOptions): Promise<Findings> {
   const notes: string[] = [];

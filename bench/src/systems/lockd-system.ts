@@ -29,8 +29,6 @@ export interface LockdOptions {
   readonly nodeOptions?: string;
   /** The directory of another build of lockd, whose nodes and SDK are used. */
   readonly checkout?: string;
-  /** The path of an access file, and an auth token that it lists. */
-  readonly access?: { readonly file: string; readonly token: string } | undefined;
   /** A stopped cluster to restart: the new cluster reuses its data directory and ports. */
   readonly again?: RunningLockd;
 }
@@ -81,7 +79,7 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
   const directory = scratch.make('lockd');
   const dataDirectory = options.again?.dataDirectory ?? join(directory, 'data');
   const firstPort = options.again?.firstPort ?? (await reservePorts(options.nodes * 2));
-  const { checkout, access } = options;
+  const { checkout } = options;
   const begun = performance.now();
   const hasProbe = options.probe === true || options.garbageMbPerSecond !== undefined;
   // `lockd cluster` passes its own Node.js flags on to its nodes. NODE_OPTIONS is no alternative: it rejects
@@ -108,7 +106,6 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
       '-o',
       'json',
       ...(options.restart === true ? ['--restart'] : []),
-      ...(access === undefined ? [] : ['--access-file', access.file]),
     ],
     {
       logFile: join(directory, 'cluster.log'),
@@ -126,18 +123,12 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
     throw new Error(`lockd cluster: ${error.message}The end of its log:\n${tailOf(child.logFile)}`);
   });
   const endpoints = ready.nodes.map((node) => node.client);
-  const env = { ...process.env, LOCKD_CREDENTIALS: access?.token };
-  const status = (): Promise<LockdStatus> => readStatus(endpoints, env);
+  const status = (): Promise<LockdStatus> => readStatus(endpoints);
 
   return {
     name: 'lockd',
     version: 'this checkout',
-    driver: {
-      type: 'lockd',
-      endpoints,
-      ...(checkout !== undefined && { checkout }),
-      ...(access !== undefined && { clientOptions: { credentials: access.token } }),
-    },
+    driver: { type: 'lockd', endpoints, ...(checkout !== undefined && { checkout }) },
     dataDirectory,
     firstPort,
     startMs: performance.now() - begun,
