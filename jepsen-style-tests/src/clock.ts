@@ -8,11 +8,6 @@ export function monotonicNs(): number {
   return Number(process.hrtime.bigint());
 }
 
-/** Milliseconds since this process began, as in the entries of a `PerformanceObserver`. */
-export function processMs(): number {
-  return performance.now();
-}
-
 /** Milliseconds since 1970 on the wall clock. Use it for names and display, not for measuring durations. */
 export function wallMs(): number {
   return Date.now();

@@ -2,7 +2,6 @@ import type { HeldLock, LockClient } from '@lockd/client';
 import { waitFor } from '@lockd/testkit';
 import { expect, test } from 'vitest';
 import { sleep } from '../src/clock.ts';
-import { LockLoad as OperationsLoad } from '../src/operations/lock-load.ts';
 import { LockLoad } from './support/lock-load.ts';
 
 /** Fake clients that grant every request at once, even if the lock is held. */
@@ -18,16 +17,10 @@ function generousClients(count: number): LockClient[] {
   );
 }
 
-test.each([
-  ['failover', () => new LockLoad(generousClients(2), { workers: 4, names: 2 })],
-  ['membership', () => new OperationsLoad(generousClients(3))],
-])(
-  'the load generator of the test suite "%s" reports a violation if a lock is granted to two holders',
-  async (_what, start) => {
-    const load = start();
-    const { violations } = load.ledger;
-    await waitFor(() => violations.length > 0, 20_000, 5);
-    await load.stop();
-    expect(violations[0]).toMatch(/was granted load:\d \(token \d+\) while w\S+ held it/);
-  },
-);
+test('the load generator of the acceptance tests reports a violation if a lock is granted to two holders', async () => {
+  const load = new LockLoad(generousClients(2), { workers: 4, names: 2 });
+  const { violations } = load.ledger;
+  await waitFor(() => violations.length > 0, 20_000, 5);
+  await load.stop();
+  expect(violations[0]).toMatch(/was granted load:\d \(token \d+\) while w\S+ held it/);
+});

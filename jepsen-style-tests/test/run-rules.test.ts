@@ -16,7 +16,6 @@ import { isEnough, judgedTooLittle } from '../src/jepsen/thresholds.ts';
 import { freezeAtWork } from '../src/nemesis/client-faults.ts';
 import type { FaultContext, FaultRecord, Victim } from '../src/nemesis/fault.ts';
 import { ALL_FAULTS, chooseFaults, runNemesis, scheduleOf } from '../src/nemesis/nemesis.ts';
-import { parseOperations } from '../src/operations/options.ts';
 import { Random } from '../src/random.ts';
 import { UsageError } from '../src/usage.ts';
 import { WORKLOADS } from '../src/workload/messages.ts';
@@ -209,26 +208,6 @@ describe('command-line arguments', () => {
     expect(() => parseCommand(['--embedded', '--faults', 'member-churn'], 1)).toThrow('does not work with --embedded');
     expect(() => parseCommand(['--embedded', '--election-timeout', '99'], 1)).toThrow('does not work with --embedded');
   });
-
-  test('the command for the membership, snapshot and disk damage tests parses the test name, lock count, --seed and --keep', () => {
-    expect(parseOperations([], 7)).toEqual({ test: 'membership', locks: 1_000_000, seed: 7, isKept: false });
-    expect(parseOperations(['damage', '--', '--seed=5', '--keep'], 7)).toMatchObject({ seed: 5, isKept: true });
-    expect(parseOperations(['snapshots', '5000'], 7)).toMatchObject({ test: 'snapshots', locks: 5000 });
-    expect(parseOperations(['damage', '-h'], 7)).toBe('help');
-  });
-
-  test.each([
-    [['snapshot'], 'there is no test snapshot: choose from membership, snapshots, damage'],
-    [['snapshots', '100k'], 'the number of locks is a whole number from 1 to 3000000'],
-    [['damage', '5'], 'unexpected argument 5'],
-    [['damage', '--seed', 'x'], '--seed is a whole number from 0 to 9007199254740991'],
-    [['--sed', '5'], "Unknown option '--sed'"],
-  ])(
-    'the command for the membership, snapshot and disk damage tests rejects the arguments %j with a usage error',
-    (args, message) => {
-      expect(() => parseOperations(args, 7)).toThrow(new UsageError(message));
-    },
-  );
 });
 
 describe('a client that was killed', () => {

@@ -3,7 +3,7 @@ import { connect } from '@lockd/client';
 import { waitFor } from '@lockd/testkit';
 import { expect, test } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.ts';
-import { lockdOrThrow } from '../../src/operations/lockd-cli.ts';
+import { lockdOrThrow } from '../../src/cluster/lockd-cli.ts';
 import { Random } from '../../src/random.ts';
 import { CopiedCluster } from '../support/copied-cluster.ts';
 import { LockFixtures } from '../support/lock-fixtures.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { connect, type HeldLock, type LockClient } from '@lockd/client';
 import { afterEach, expect, test } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.ts';
-import { lockd, lockdOrThrow } from '../../src/operations/lockd-cli.ts';
+import { lockd, lockdOrThrow } from '../../src/cluster/lockd-cli.ts';
 import { type RealCluster, withRealCluster } from '../support/real-cluster.ts';
 
 const NAMES = ['orders', 'invoices', 'reports'];

@@ -2,7 +2,7 @@ import { connect } from '@lockd/client';
 import type { LockHistory } from '@lockd/client/protocol';
 import { Release } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
-import { lockdOrThrow } from '../../src/operations/lockd-cli.ts';
+import { lockdOrThrow } from '../../src/cluster/lockd-cli.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 
 test('a 0.2.0 client whose session an operator ends is notified of its lost lock before the next holder gets it, and opens a new session', async () => {

@@ -1,6 +1,6 @@
 import { connect, type LockClient, type LockdError } from '@lockd/client';
 import { sleep } from '../../src/clock.ts';
-import { GrantLedger } from '../../src/operations/grant-ledger.ts';
+import { GrantLedger } from './grant-ledger.ts';
 
 /** The pause between two acquires of a worker. Without it, the load starves tests that run in parallel. */
 const REST_MS = 150;

@@ -2,9 +2,9 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { LOCKD_BIN, waitFor } from '@lockd/testkit';
 import { freePorts } from '../cluster/cluster.ts';
+import { lockd } from '../cluster/lockd-cli.ts';
 import { NodeProcess } from '../cluster/node-process.ts';
 import type { Random } from '../random.ts';
-import { lockd } from './lockd-cli.ts';
 
 export interface StatusRow {
   readonly name: string;
@@ -14,16 +14,13 @@ export interface StatusRow {
   readonly held: number | null;
 }
 
-/** Real node processes without proxies between them. Nodes can be added and removed. */
+/** Real node processes without proxies between them. */
 export class NodeSet {
   readonly nodes: Map<string, NodeProcess> = new Map();
   readonly #directory: string;
-  readonly #random: Random;
-  #founding = '';
 
-  private constructor(directory: string, random: Random) {
+  private constructor(directory: string) {
     this.#directory = directory;
-    this.#random = random;
   }
 
   /** Starts `n1` to `nN`. Resolves when all of them follow a leader. */
@@ -33,25 +30,19 @@ export class NodeSet {
     random: Random,
     flags: readonly string[] = [],
   ): Promise<NodeSet> {
-    const set = new NodeSet(directory, random);
+    const set = new NodeSet(directory);
     const names = Array.from({ length: count }, (_, index) => `n${index + 1}`);
     const ports = await freePorts(count * 2, random);
-    set.#founding = names.map((name, index) => `${name}=127.0.0.1:${ports[index]}`).join(',');
+    const founding = names.map((name, index) => `${name}=127.0.0.1:${ports[index]}`).join(',');
     for (const [index, name] of names.entries())
       set.#define(name, ports[index] as number, ports[count + index] as number, [
         '--initial-cluster',
-        set.#founding,
+        founding,
         ...flags,
       ]);
     await Promise.all([...set.nodes.values()].map((node) => node.start()));
     if (!(await set.settled(20_000))) throw new Error('the cluster did not bootstrap within 20 s');
     return set;
-  }
-
-  /** Adds a node to this set without starting it. Once started, it joins the cluster with `--join`. */
-  async define(name: string): Promise<NodeProcess> {
-    const [peerPort, clientPort] = (await freePorts(2, this.#random)) as [number, number];
-    return this.#define(name, peerPort, clientPort, ['--join', this.#founding.split(',')[0] as string]);
   }
 
   node(name: string): NodeProcess {
@@ -64,17 +55,12 @@ export class NodeSet {
     return [...this.nodes.values()].map((node) => `ws://127.0.0.1:${node.spec.clientPort}`);
   }
 
-  /** The `--endpoints` flag that points a `lockd` command at this cluster. */
-  get flags(): readonly string[] {
-    return ['--endpoints', this.endpoints.join(',')];
-  }
-
   async status(): Promise<{
     readonly leader: string | null;
     readonly term: number | null;
     readonly nodes: readonly StatusRow[];
   }> {
-    const { lines } = await lockd('status', ...this.flags);
+    const { lines } = await lockd('status', '--endpoints', this.endpoints.join(','));
     return (lines[0] ?? { leader: null, term: null, nodes: [] }) as never;
   }
 
@@ -107,7 +93,7 @@ export class NodeSet {
     await Promise.all([...this.nodes.values()].map((node) => node.terminate(8000)));
   }
 
-  #define(name: string, peerPort: number, clientPort: number, more: readonly string[]): NodeProcess {
+  #define(name: string, peerPort: number, clientPort: number, more: readonly string[]): void {
     const dataDir = join(this.#directory, name);
     mkdirSync(this.#directory, { recursive: true });
     const node = new NodeProcess({
@@ -126,6 +112,5 @@ export class NodeSet {
       logFile: join(this.#directory, `${name}.log`),
     });
     this.nodes.set(name, node);
-    return node;
   }
 }

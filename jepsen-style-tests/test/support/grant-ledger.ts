@@ -1,4 +1,4 @@
-import { sleep } from '../clock.ts';
+import { sleep } from '../../src/clock.ts';
 
 /** How long a lock is held. If it were released right after its grant, an overlapping holder could not be detected. */
 const HOLD_MS = 1;
