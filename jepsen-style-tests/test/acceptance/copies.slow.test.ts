@@ -34,7 +34,7 @@ const ORIGINAL_STATES: readonly (readonly [
   ['restart', (cluster, name) => cluster.node(name).terminate(), (cluster, name) => cluster.node(name).start()],
 ];
 
-test('nodes started from copied data directories never serve, whether the originals keep running, freeze or restart', async () => {
+test('nodes started from copied data directories never serve, whether the originals keep running, freeze or restart (guarantee 9)', async () => {
   await withRealCluster(async ({ cluster, endpoints, directory }) => {
     const load = await LockLoad.start(endpoints, { clients: 2, workers: 4, names: 3 });
     const keeper = await LockFixtures.take(await connect({ endpoints: [...endpoints], sessionTtl: '60s' }), 'kept');

@@ -8,7 +8,7 @@ import { withRealCluster } from '../support/real-cluster.ts';
 const KILLS = 5;
 
 describe('kill -9 of real node processes', () => {
-  test('when the leader is killed five times under load, tokens increase, holders never overlap, and grants resume', {
+  test('when the leader is killed five times under load, tokens increase, holders never overlap, and grants resume (guarantees 1 and 8)', {
     tags: 'full',
     timeout: 240_000,
   }, async () => {
@@ -39,7 +39,7 @@ describe('kill -9 of real node processes', () => {
     });
   });
 
-  test('when all nodes are killed at once under load, locks stay held, tokens keep increasing, and waiters are served', async () => {
+  test('when all nodes are killed at once under load, locks stay held, tokens keep increasing, and waiters are served (guarantees 2 and 9)', async () => {
     await withRealCluster(async ({ cluster, endpoints }) => {
       const load = await LockLoad.start(endpoints, { clients: 4, workers: 8, names: 4 });
       const keeper = await connect({ endpoints: [...endpoints], sessionTtl: '60s' });

@@ -29,7 +29,7 @@ function countedSyncs(trace: string): number {
 
 describe('real processes: an acknowledged operation is on stable storage (needs strace and root)', () => {
   test.skipIf(!canTrace())(
-    'each of a client’s sequential operations is synced to disk on two of three nodes before it is acknowledged',
+    'each of a client’s sequential operations is synced to disk on two of three nodes before it is acknowledged (guarantee 9)',
     async () => {
       const directory = mkdtempSync(join(tmpdir(), 'lockd-strace-'));
       try {

@@ -7,7 +7,7 @@ test('the simulation of the whole lock service gives the same trace twice for on
 }, 240_000);
 
 // Clients run the mixed workload in seeds that are multiples of 8.
-test('a simulated minute of the mixed workload passes all checks, with at least 200 operations', async () => {
+test('a simulated minute of the mixed workload passes all checks, with at least 200 operations (guarantees 4, 5, 6 and 7)', async () => {
   const { failure, counts, simulatedMs } = await simulateService({ seed: 8 });
   expect(failure).toBeUndefined();
   expect(simulatedMs).toBeGreaterThanOrEqual(60_000);

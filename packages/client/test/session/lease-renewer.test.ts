@@ -18,7 +18,7 @@ describe('counting a lease', () => {
     ['a leader that adds a grace period', true, withGrace],
     ['a leader of version 0.1, which adds none', false, (leaseMs: number): number => leaseMs],
   ])(
-    'a lease expires on the client before it does on the server, for any delay and any clock drift that chrony allows (case: %s)',
+    'a lease expires on the client before it does on the server, for any delay and any clock drift that chrony allows (case: %s) (guarantee 7)',
     (_who, hasGrace, keptMs) => {
       fc.assert(
         fc.property(

@@ -88,7 +88,7 @@ describe('the session', () => {
     expect(events).toEqual(['suspect', 'recovered']);
   });
 
-  test('a client counts the session TTL from when the acknowledged renewal was sent, not from when the response arrived', async () => {
+  test('a client counts the session TTL from when the acknowledged renewal was sent, not from when the response arrived (guarantee 7)', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     world.delayMs = 400;
@@ -257,7 +257,7 @@ test('a release that is waiting for a retry rejects when its session ends', asyn
 });
 
 describe('a process that was frozen', () => {
-  test('after a process pause beyond the session TTL, a lock shows as lost on first access, before any timer has run', async () => {
+  test('after a process pause beyond the session TTL, a lock shows as lost on first access, before any timer has run (guarantee 7)', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     world.clock.freeze(20_000);
@@ -315,7 +315,7 @@ describe('a process that was frozen', () => {
     expect(lock.held).toBe(false);
   });
 
-  test('after a long process pause, lock signals abort before a response that arrived meanwhile resolves its promise', async () => {
+  test('after a long process pause, lock signals abort before a response that arrived meanwhile resolves its promise (guarantee 7)', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const order: string[] = [];
@@ -680,7 +680,7 @@ describe('a host that was suspended together with its timers', () => {
     expect(lock.remaining).toBeGreaterThan(USABLE_MS - 201);
   });
 
-  test('after a host suspension, a client detects its expired session before the server can grant its locks to others', async () => {
+  test('after a host suspension, a client detects its expired session before the server can grant its locks to others (guarantee 7)', async () => {
     const { world, cluster, client } = await connected();
     const { signal } = await soon(world, client.acquire('a'));
     await world.advance(2000);

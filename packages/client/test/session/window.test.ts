@@ -70,7 +70,7 @@ describe('the send window', () => {
     expect(cluster.sent('acquire')).toHaveLength(1);
   });
 
-  test('under random faults, every operation takes effect exactly once and every lock is released', {
+  test('under random faults, every operation takes effect exactly once and every lock is released (guarantee 4)', {
     tags: 'thorough',
   }, async () => {
     const step = fc.constantFrom(

@@ -80,7 +80,7 @@ async function play(seed: number, createProbe?: typeof createCrashProbe): Promis
   expect([...violations, ...[...machine.files].filter(([, { process }]) => machine.dead.has(process))]).toEqual([]);
 }
 
-test('no live process loses a lock early, and a provably dead one leaves neither locks nor files', async () => {
+test('no live process loses a lock early, and a provably dead one leaves neither locks nor files (guarantee 6)', async () => {
   await fc.assert(
     fc.asyncProperty(fc.noShrink(fc.noBias(fc.nat())), (seed) => play(seed)),
     { numRuns: Number(process.env['FC_RUNS'] ?? 30) },

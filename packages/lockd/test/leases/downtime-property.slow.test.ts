@@ -408,14 +408,14 @@ async function check(hasFaults: boolean, rareSeed: number): Promise<void> {
 }
 
 test(
-  'an embedded single node expires no deadline early or late under random downtime, kills, machine suspends and restarts',
+  'an embedded single node expires no deadline early or late under random downtime, kills, machine suspends and restarts (guarantee 6)',
   { timeout: 600_000 },
   // This seed suspends the machine during a release.
   () => check(false, 271161952),
 );
 
 test(
-  'an embedded single node expires no deadline early under reboots, clock jumps, a full disk and runs of an older version',
+  'an embedded single node expires no deadline early under reboots, clock jumps, a full disk and runs of an older version (guarantee 6)',
   { timeout: 600_000 },
   // This seed cuts the power directly after a node has caught up on its downtime.
   () => check(true, 174164267),

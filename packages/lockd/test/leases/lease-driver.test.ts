@@ -228,7 +228,7 @@ describe('a leader whose process is stopped and continued', () => {
     [150, 20],
     [300, 30],
   ])(
-    'a leader that is paused for %i ms after every %i ms of running expires only the dead client’s session, and on time',
+    'a leader that is paused for %i ms after every %i ms of running expires only the dead client’s session, and on time (guarantee 6)',
     async (stoppedMs, runsMs) => {
       const { world, process, proposals } = throttled();
       const stop = (): void => {
@@ -243,7 +243,7 @@ describe('a leader whose process is stopped and continued', () => {
     },
   );
 
-  test('a leader that is paused for longer than the session TTL expires no session whose client kept renewing', async () => {
+  test('a leader that is paused for longer than the session TTL expires no session whose client kept renewing (guarantee 6)', async () => {
     const { world, process, proposals } = throttled();
     world.in(1_000_000, () => process.stall(60_000_000));
     await world.run(120_000_000);

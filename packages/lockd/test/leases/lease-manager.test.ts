@@ -123,7 +123,7 @@ describe('races between renewal, expiry and leader change', () => {
     expect(next.renew(session, 2)).toEqual([]);
   });
 
-  test('a pending renewal is never acknowledged if its session’s expiry is proposed and takes effect', () => {
+  test('a pending renewal is never acknowledged if its session’s expiry is proposed and takes effect (guarantee 6)', () => {
     const { fixture, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     const round = fixture.nextRound();
@@ -209,7 +209,7 @@ describe('races between renewal, expiry and leader change', () => {
     expect(leader.due()).toEqual(ends);
   });
 
-  test('a session expiry that was proposed in one term and appended in the next has no effect', () => {
+  test('a session expiry that was proposed in one term and appended in the next has no effect (guarantee 6)', () => {
     const { fixture, leader, session } = led();
     leader.pass(KEPT_MS);
     const [end] = leader.due();
@@ -303,7 +303,7 @@ describe('clock rates', () => {
     }
   }
 
-  test('within the supported clock drift, a client considers its session lost before the leader expires it', () => {
+  test('within the supported clock drift, a client considers its session lost before the leader expires it (guarantee 7)', () => {
     for (const [leaderRate, clientRate] of [
       [1, 1],
       [FAST, 1],
@@ -637,7 +637,7 @@ describe('bounded leases, over random executions', () => {
     ms: fc.oneof(fc.constant(0), fc.nat(3000), fc.nat(20_000)),
   });
 
-  test('no session expires sooner than its TTL after an acknowledged renewal was sent', () => {
+  test('no session expires sooner than its TTL after an acknowledged renewal was sent (guarantee 6)', () => {
     fc.assert(
       fc.property(fc.array(happening, { maxLength: 120, size: 'max' }), (happenings) => {
         const fixture = new LeaseFixture();

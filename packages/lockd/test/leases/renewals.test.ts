@@ -25,7 +25,7 @@ test.each([
   ['recent', 3000, 1],
   ['stale', 4000, 0],
 ])(
-  'after a partition, a follower resends only recent session renewals (renewal: %s, age: %i ms, times sent: %i)',
+  'after a partition, a follower resends only recent session renewals (renewal: %s, age: %i ms, times sent: %i) (guarantee 6)',
   (_of, cutMs, times) => {
     const fixture = new GatewayFixture();
     const client = fixture.connect('n2');

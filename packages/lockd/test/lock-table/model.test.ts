@@ -148,14 +148,14 @@ function checkTokens(calls: readonly Call[], table: LockTable, highest: Map<stri
 }
 
 describe.each(LEVELS)('the table at level %i against a naive model', (level) => {
-  test('random command sequences give the same responses, holders, waiters and fencing tokens in the lock table and in a reference model', () => {
+  test('random command sequences give the same responses, holders, waiters and fencing tokens in the lock table and in a reference model (guarantee 1)', () => {
     fc.assert(
       fc.property(script(60), (steps) => run(level, steps)),
       { numRuns: sampleSize(150) },
     );
   });
 
-  test('the lock table matches a reference model when three clients contend for two locks', {
+  test('the lock table matches a reference model when three clients contend for two locks (guarantee 1)', {
     tags: 'thorough',
   }, () => {
     fc.assert(

@@ -50,7 +50,7 @@ describe('three nodes with real sockets and storage', () => {
     waiter.close();
   });
 
-  test('a read at a follower reflects every write that the leader acknowledged before it', async () => {
+  test('a read at a follower reflects every write that the leader acknowledged before it (guarantee 1)', async () => {
     const writer = await RawClient.connect((await cluster.leader()).clientUrl);
     const reader = await RawClient.connect((await cluster.follower()).clientUrl);
     const session = await writer.open('writer');
@@ -109,7 +109,7 @@ describe('three nodes with real sockets and storage', () => {
     await cluster.startNode(leader.name);
   });
 
-  test('a resent operation that was already applied is never reported as not applied, even without a quorum', {
+  test('a resent operation that was already applied is never reported as not applied, even without a quorum (guarantee 4)', {
     tags: 'thorough',
   }, async () => {
     const leader = await cluster.leader();
@@ -132,7 +132,7 @@ describe('three nodes with real sockets and storage', () => {
     await cluster.leader();
   });
 
-  test('without a quorum no lock is granted, and requests fail with LOCKD_NO_QUORUM as not applied', {
+  test('without a quorum no lock is granted, and requests fail with LOCKD_NO_QUORUM as not applied (guarantee 8)', {
     tags: 'thorough',
   }, async () => {
     const leader = await cluster.leader();

@@ -400,7 +400,7 @@ describe('a client without the nonce of a session', () => {
     };
   }
 
-  test('a client without a session’s secret nonce cannot release its locks by pipelining the release behind a refused attach', () => {
+  test('a client without a session’s secret nonce cannot release its locks by pipelining the release behind a refused attach (guarantee 3)', () => {
     const { fixture, session, thief, holders } = held();
     thief.send(['attach', 2, session, 'guessed', 1], ['release', session, 2, 0, 1]);
     fixture.turn();
@@ -416,7 +416,7 @@ describe('a client without the nonce of a session', () => {
     expect(holders()).toBe(1);
   });
 
-  test('a client without a session’s secret nonce cannot release its locks through a follower that does not know the session yet', () => {
+  test('a client without a session’s secret nonce cannot release its locks through a follower that does not know the session yet (guarantee 3)', () => {
     const fixture = new GatewayFixture();
     const [owner, thief] = [fixture.connect('n1'), fixture.connect('n2')];
     owner.send(['open', 1, 'secret', TTL_MS, 0, { releaseOnDisconnect: true }]);

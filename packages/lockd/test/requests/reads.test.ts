@@ -50,7 +50,7 @@ describe('reads', () => {
     expect(sent).toEqual([{ type: 'read-answer', id: 1, index: 7 }]);
   });
 
-  test('a follower answers a read only after it has applied the leader’s read index', () => {
+  test('a follower answers a read only after it has applied the leader’s read index (guarantee 1)', () => {
     const sent: AppPayload[] = [];
     const table = { index: 5 };
     const reads = readsOf({ peers: { sendApp: (_to, payload) => sent.push(payload) > 0 }, table });

@@ -135,7 +135,7 @@ describe('application code on a test cluster', () => {
     expect(isGranted).toHaveBeenCalledOnce();
   });
 
-  test('a client of a test cluster loses its lock when the quorum is lost, and can acquire again after restartNodes()', async () => {
+  test('a client of a test cluster loses its lock when the quorum is lost, and can acquire again after restartNodes() (guarantee 8)', async () => {
     const cluster = await start();
     const client = await cluster.connect({ sessionTtl: '10s' });
     const lock = await client.acquire('invoice:7');

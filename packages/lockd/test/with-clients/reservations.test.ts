@@ -7,7 +7,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-test('a cancelled wait leaves no minHold reservation, even if the cancel races with the grant', async () => {
+test('a cancelled wait leaves no minHold reservation, even if the cancel races with the grant (guarantee 5)', async () => {
   const [first, second, third] = [await cluster.connect(), await cluster.connect(), await cluster.connect()];
   const lock = await first.acquire('report');
   const patience = new AbortController();

@@ -33,7 +33,7 @@ function cuttable(): { readonly transport: Transport; cut: boolean } {
   return line;
 }
 
-test('if one lock of a partitioned client’s acquireAll() is stolen, its other locks stay unavailable until that client’s session TTL has passed', {
+test('if one lock of a partitioned client’s acquireAll() is stolen, its other locks stay unavailable until that client’s session TTL has passed (guarantee 6)', {
   tags: 'thorough',
 }, async () => {
   const cluster = await TestNodes.start(1);

@@ -233,7 +233,7 @@ async function live(
 const SEEDS = Number(process.env['RAFT_DRIVER_SEEDS'] ?? 80);
 
 describe('a store whose disk loses power at random moments', () => {
-  test('after a power failure, the log store has every acknowledged write, and all or none of the interrupted one', {
+  test('after a power failure, the log store has every acknowledged write, and all or none of the interrupted one (guarantee 9)', {
     tags: 'thorough',
   }, async () => {
     const changes = { acknowledged: 0, cut: 0, happened: 0 };
@@ -330,7 +330,7 @@ async function reasonOf(made: Scene): Promise<string> {
 }
 
 describe('damage', () => {
-  test('a log database that lost its last writes is refused, whether or not it reports corruption', async () => {
+  test('a log database that lost its last writes is refused, whether or not it reports corruption (guarantee 9)', async () => {
     for (const count of [1, 2, 3, 5]) {
       for (const complains of [false, true]) {
         const made = await filled();

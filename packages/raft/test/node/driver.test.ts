@@ -1175,7 +1175,7 @@ async function torture(
 }
 
 describe('three nodes that are killed and lose power', () => {
-  test('nodes that are killed or lose power keep every committed entry, and converge', {
+  test('nodes that are killed or lose power keep every committed entry, and converge (guarantee 9)', {
     tags: 'thorough',
   }, async () => {
     for (let seed = 1; seed <= SEEDS; seed++) expect(await torture(seed), `seed ${seed}`).toBeUndefined();

@@ -13,7 +13,7 @@ function three(level?: number) {
 }
 
 describe('mutual exclusion', () => {
-  test('an exclusive lock is granted to the first request, and the second waits', () => {
+  test('an exclusive lock is granted to the first request, and the second waits (guarantee 1)', () => {
     const { fixture, a, b } = three();
     expect(a.acquire('x')).toMatchObject({ granted: fixture.index });
     expect(b.acquire('x')).toMatchObject({ waiting: 1 });
@@ -44,7 +44,7 @@ describe('mutual exclusion', () => {
 });
 
 describe('FIFO order', () => {
-  test('a shared request that is queued behind an exclusive request waits for it', () => {
+  test('a shared request that is queued behind an exclusive request waits for it (guarantee 5)', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x', 0, shared);
     b.acquire('x');
@@ -81,7 +81,7 @@ describe('FIFO order', () => {
     expect(fixture.waiters('x')).toEqual([`${b.id}/2`, `${c.id}/2`]);
   });
 
-  test('a disconnected waiter is skipped, and keeps its position in the queue', () => {
+  test('a disconnected waiter is skipped, and keeps its position in the queue (guarantee 5)', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquire('x');
@@ -189,7 +189,7 @@ describe('FIFO order', () => {
 });
 
 describe('fencing tokens', () => {
-  test('a fencing token is the log index of its grant, so it keeps increasing after the lock was removed from the table', () => {
+  test('a fencing token is the log index of its grant, so it keeps increasing after the lock was removed from the table (guarantee 2)', () => {
     const { fixture, a } = three();
     const first = a.acquire('x').granted;
     expect(first).toBe(fixture.index);
@@ -200,7 +200,7 @@ describe('fencing tokens', () => {
     expect(second).toBeGreaterThan(first as number);
   });
 
-  test('overlapping shared grants all carry the fencing token of the first of them', () => {
+  test('overlapping shared grants all carry the fencing token of the first of them (guarantee 2)', () => {
     const { a, b, c } = three();
     const { granted } = a.acquire('x', 0, shared);
     expect(b.acquire('x', 0, shared).granted).toBe(granted);
@@ -277,7 +277,7 @@ describe('semaphores', () => {
     expect(b.acquire('s', 0, { permits: 3 })).toMatchObject({ refused: 'LOCKD_CONFLICT', refusal: { limit: 2 } });
   });
 
-  test('raising a semaphore’s limit grants permits to waiters, and lowering it revokes none', () => {
+  test('raising a semaphore’s limit grants permits to waiters, and lowering it revokes none (guarantee 1)', () => {
     const { fixture, a, b, c } = three();
     a.acquire('s', 0, { permits: 1 });
     b.acquire('s', 1000, { permits: 1 });

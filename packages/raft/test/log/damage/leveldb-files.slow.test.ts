@@ -163,7 +163,7 @@ describe.each(['closed', 'crashed'] as const)('a data directory whose storage %s
     );
   });
 
-  test('a data directory with one flipped bit either opens with all its data or is refused', async () => {
+  test('a data directory with one flipped bit either opens with all its data or is refused (guarantee 9)', async () => {
     const seen = new Map<string, number>();
     for (const file of await filesOf(ending)) {
       const original = await readFile(path.join(originals[ending], file));

@@ -158,7 +158,7 @@ const forms: readonly (readonly [string, (whole: Buffer, from: number) => Buffer
 
 describe('a power failure during a write', () => {
   test.each(forms)(
-    'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s write-ahead file is damaged (it %s)',
+    'after a power failure, a data directory opens intact if the unsynced tail of LevelDB’s write-ahead file is damaged (it %s) (guarantee 9)',
     async (_, form) => {
       const places = boundaries(before.length, after.length);
       expect(places.length).toBeGreaterThan(15);

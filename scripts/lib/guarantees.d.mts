@@ -1,0 +1,2 @@
+export function tagOf(number: string): RegExp;
+export function filesTesting(number: string, files: Iterable<readonly [path: string, text: string]>): string[];

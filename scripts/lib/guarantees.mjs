@@ -1,0 +1,16 @@
+/**
+ * Matches the tag by which a test's title names a guarantee of docs/reference/guarantees.md: `(guarantee 6)`, or
+ * `(guarantees 4, 5 and 6)`.
+ */
+export function tagOf(number) {
+  return new RegExp(String.raw`\(guarantees? (?:\d+(?:, | and ))*${number}(?:(?:, | and )\d+)*\)`);
+}
+
+/** Returns the test files in which a title ends with the tag of a guarantee. `files` has paths with their texts. */
+export function filesTesting(number, files) {
+  // A line that begins with `/` or `*` is a comment.
+  const title = new RegExp(String.raw`^(?! *[/*]).*${tagOf(number).source}['"\x60],`, 'm');
+  return [...files]
+    .filter(([path, text]) => /\.test\.(?:ts|mjs)$/.test(path) && title.test(text))
+    .map(([path]) => path);
+}
