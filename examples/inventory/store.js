@@ -9,16 +9,14 @@ import pg from 'pg';
 /** Connects to the store. `place` is the path of a SQLite file, or a URL that begins with `postgres`. */
 export async function openStore(place) {
   if (place.startsWith('postgres')) {
-    const client = new pg.Client({
-      connectionString: place,
-      // A process that freezes in the middle of a transaction must not block the others forever.
-      idle_in_transaction_session_timeout: 5000,
-    });
+    const client = new pg.Client({ connectionString: place });
     // Without a listener, pg ends the process when the server closes the connection. The next query fails in any case.
     client.on('error', () => {});
     await client.connect();
     const query = async (sql, values) => (await client.query(sql, values)).rows;
-    return new Store('postgresql', query, () => client.end());
+    // A process that freezes in the middle of a transaction must not block the others forever.
+    const begin = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5s'";
+    return new Store('postgresql', query, () => client.end(), begin);
   }
   const db = new sqlite.Database(place);
   db.exec('PRAGMA busy_timeout = 10000');
@@ -32,8 +30,10 @@ export async function openStore(place) {
 class Store {
   #fence;
   #query;
+  #begin;
 
-  constructor(dialect, query, close) {
+  constructor(dialect, query, close, begin = 'BEGIN') {
+    this.#begin = begin;
     this.#fence = sqlFence(dialect);
     this.#query = query;
     this.close = close;
@@ -96,7 +96,7 @@ class Store {
   }
 
   async #transaction(lock, body) {
-    await this.#query('BEGIN');
+    await this.#query(this.#begin);
     try {
       if (lock !== undefined) await this.#fence.guard(lock, this.#query);
       const result = await body();

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 
@@ -17,14 +17,18 @@ export interface DatabaseServer {
   stop(): Promise<void>;
 }
 
-/** The servers that are installed. Debian does not put PostgreSQL's programs on the PATH. */
-export function installedServers(): readonly ServerProgram[] {
+/** Debian does not put PostgreSQL's programs on the PATH. */
+function programFolders(): readonly string[] {
   const versions = '/usr/lib/postgresql';
-  const folders = [
+  return [
     ...(process.env['PATH'] ?? '').split(delimiter),
     '/usr/sbin',
     ...(existsSync(versions) ? readdirSync(versions).map((version) => join(versions, version, 'bin')) : []),
   ];
+}
+
+export function installedServers(): readonly ServerProgram[] {
+  const folders = programFolders();
   const programs = [
     ['PostgreSQL', 'postgres'],
     ['MariaDB', 'mariadbd'],
@@ -43,11 +47,8 @@ export function installedServers(): readonly ServerProgram[] {
 
 /** Starts a server with an empty database of its own. It listens on no port, and anybody who can open its socket is its administrator. */
 export async function startServer({ name, path }: ServerProgram): Promise<DatabaseServer> {
-  const folder = mkdtempSync(join(tmpdir(), 'lockd-sql-'));
-  // Database servers refuse to run as root.
-  const nobody = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
-  if (nobody.uid !== undefined) chownSync(folder, nobody.uid, nobody.gid);
-  const options = { ...nobody, cwd: folder, env: { ...process.env, LC_ALL: 'C' } };
+  const options = inNewFolder();
+  const folder = options.cwd;
   const data = join(folder, 'data');
   const prepare = (program: string, args: readonly string[]): void => {
     const { status, stderr, error } = spawnSync(program, args, { ...options, encoding: 'utf8', timeout: 60_000 });
@@ -84,19 +85,66 @@ export async function startServer({ name, path }: ServerProgram): Promise<Databa
       `--pid-file=${join(folder, 'pid')}`,
     ];
   }
+  // SIGQUIT stops all of PostgreSQL's processes at once. A clean shutdown is unnecessary, because the data is deleted.
+  return { socket, stop: await serve(path, args, options, name === 'PostgreSQL' ? 'SIGQUIT' : 'SIGKILL') };
+}
 
+export function installedPgBouncer(): string | undefined {
+  return programFolders()
+    .map((folder) => join(folder, 'pgbouncer'))
+    .find(existsSync);
+}
+
+/** Starts PgBouncer in transaction mode, in front of the PostgreSQL server at `socket`. */
+export async function startPgBouncer(path: string, socket: string): Promise<DatabaseServer> {
+  const options = inNewFolder();
+  const folder = options.cwd;
+  const settings = [
+    '[databases]',
+    `* = host=${socket}`,
+    '[pgbouncer]',
+    `unix_socket_dir = ${folder}`,
+    'listen_port = 5432',
+    'pool_mode = transaction',
+    'auth_type = trust',
+    'auth_file = users',
+    'admin_users = postgres',
+  ];
+  writeFileSync(join(folder, 'settings.ini'), `${settings.join('\n')}\n`);
+  writeFileSync(join(folder, 'users'), '"postgres" ""\n"app" ""\n');
+  return { socket: folder, stop: await serve(path, ['settings.ini'], options, 'SIGKILL') };
+}
+
+interface ServerOptions {
+  readonly cwd: string;
+  readonly env: NodeJS.ProcessEnv;
+}
+
+function inNewFolder(): ServerOptions {
+  const folder = mkdtempSync(join(tmpdir(), 'lockd-sql-'));
+  // Database servers refuse to run as root.
+  const nobody = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
+  if (nobody.uid !== undefined) chownSync(folder, nobody.uid, nobody.gid);
+  return { ...nobody, cwd: folder, env: { ...process.env, LC_ALL: 'C' } };
+}
+
+/** Resolves, once the server is ready, to a function that stops it with `signal` and removes its folder. */
+async function serve(
+  path: string,
+  args: readonly string[],
+  options: ServerOptions,
+  signal: NodeJS.Signals,
+): Promise<() => Promise<void>> {
   const server = spawn(path, args, { ...options, stdio: ['ignore', 'ignore', 'pipe'] });
   const kill = (): boolean => server.kill('SIGKILL');
   process.once('exit', kill);
   const stop = async (): Promise<void> => {
     process.off('exit', kill);
     if (server.exitCode === null && server.signalCode === null) {
-      // SIGQUIT stops all of PostgreSQL's processes at once. A clean shutdown is unnecessary, because the data is
-      // deleted.
-      server.kill(name === 'PostgreSQL' ? 'SIGQUIT' : 'SIGKILL');
+      server.kill(signal);
       await once(server, 'exit');
     }
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(options.cwd, { recursive: true, force: true });
   };
   try {
     await ready(server);
@@ -104,7 +152,7 @@ export async function startServer({ name, path }: ServerProgram): Promise<Databa
     await stop();
     throw error;
   }
-  return { socket, stop };
+  return stop;
 }
 
 /** Resolves when the server logs that it is ready. Keeps reading standard error until the server exits. */
@@ -114,7 +162,7 @@ function ready(server: ChildProcess): Promise<void> {
     const timer = setTimeout(() => reject(new Error(`the server is not ready after a minute:\n${log}`)), 60_000);
     server.stderr?.setEncoding('utf8').on('data', (text: string) => {
       log = (log + text).slice(-4000);
-      if (!/ready (to accept|for) connections/.test(log)) return;
+      if (!/ready (to accept|for) connections|process up/.test(log)) return;
       clearTimeout(timer);
       resolve();
     });

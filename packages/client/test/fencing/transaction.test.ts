@@ -1,9 +1,11 @@
+import { EventEmitter, once } from 'node:events';
 import { isRetryable, type SqlDialect, StaleToken, sqlFence } from '@lockd/client/fencing';
 import withCallbacks from 'mysql2';
 import mysql from 'mysql2/promise';
 import pg from 'pg';
 import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test } from 'vitest';
 import { type Database, openDatabase, rowsOf, SERVERS, type Session } from './databases.ts';
+import { recordWarnings } from './warnings.ts';
 
 interface Connection {
   query(sql: string): Promise<unknown>;
@@ -28,6 +30,38 @@ test.each<[SqlDialect, string, () => unknown]>([
   await expect(sqlFence(dialect).transaction(create() as never, lock, ignore)).rejects.toMatchObject({
     code: 'LOCKD_INVALID',
     message: expect.stringContaining('`guard`'),
+  });
+});
+
+describe('the checkout from a pool of pg', () => {
+  const lost = new Error('connection lost');
+  /** Answers BEGIN and the guard, and fails every other statement. */
+  const createClient = () =>
+    Object.assign(new EventEmitter(), {
+      release: ignore,
+      query: async (sql: string) =>
+        /^(BEGIN|WITH)/.test(sql) ? { rows: [{ token: '7', txid: '1' }] } : Promise.reject(lost),
+    });
+  type Checkout = (error: unknown, client?: unknown) => void;
+
+  test.each<[string, (done: Checkout) => unknown]>([
+    [
+      'the client emits an error at once',
+      (done) => {
+        const client = createClient();
+        done?.(undefined, client);
+        client.emit('error', new Error('terminating connection'));
+      },
+    ],
+    ['a wrapper ignores the callback', async () => createClient()],
+    ['an async wrapper passes the callback on', async (done) => void setImmediate(done, null, createClient())],
+    ['the callback gets an error', (done) => done(lost)],
+    ['a wrapper rejects', () => Promise.reject(lost)],
+  ])('if %s, a lost connection causes a rejection, and no warning', async (_, connect) => {
+    const warnings = recordWarnings();
+    const pool = { totalCount: 0, connect } as never;
+    await expect(sqlFence('postgresql').transaction(pool, lock, ignore)).rejects.toBe(lost);
+    expect(warnings).toEqual([]);
   });
 });
 
@@ -140,14 +174,30 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     expect(await countListeners()).toEqual(await countListeners());
   });
 
-  test('a statement that comes after the rollback is refused', async () => {
+  test('a statement that comes during or after the rollback is refused', async () => {
     let kept: Connection | undefined;
+    let during: unknown;
     await run((db) => {
       kept = db;
+      process.nextTick(() => (during = db.query(add(3)).catch(String)));
       throw new Error('another branch has failed');
     }).catch(ignore);
+    expect(await during).toContain('await each statement');
     await expect(kept?.query(add(1))).rejects.toThrow('await each statement');
+    // The connection is now in the next borrower's transaction.
+    await run(() => expect(kept?.query(add(2))).rejects.toThrow('await each statement'));
     expect(await sales()).toEqual([]);
+  });
+
+  test('the connection is reused after a commit and after a rollback, and can write', async () => {
+    const idOf = async (db: Pick<Connection, 'query'>) =>
+      rowsOf(db.query(`SELECT ${isPg ? 'pg_backend_pid' : 'connection_id'}() AS id`));
+    const direct = pool as Pick<Connection, 'query'>;
+    const id = await run(idOf);
+    await direct.query(add(1));
+    await run((db) => db.query(add(1))).catch(ignore);
+    await direct.query(add(2));
+    expect([await idOf(direct), await sales()]).toEqual([id, [1, 2]]);
   });
 
   test('release() in the function does not pass the open transaction to the next borrower', async () => {
@@ -197,6 +247,63 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     });
     await expect(result).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
     expect(await sales()).toEqual(committed);
+  });
+
+  test.each([
+    ['ANALYZE TABLE seats', [add(2)]],
+    ['CHECK TABLE seats', [add(2), 'CHECK TABLE seats']],
+    ['CHECK TABLE seats', ['TRUNCATE sales']],
+    ['CHECK TABLE seats', ['SELECT 1']],
+    ['SELECT 1', [`CHECK TABLE seats; ${add(2)}`]],
+    ['SELECT 1', [`DROP TABLE IF EXISTS absent; ${add(2)}; COMMIT`]],
+    ['START TRANSACTION', [add(2), 'COMMIT']],
+    ['START TRANSACTION READ WRITE', [add(2), add(3), 'COMMIT']],
+    ['COMMIT AND CHAIN', [add(2), 'ANALYZE TABLE seats']],
+  ])('after %s, a former holder commits nothing with %j', async (first, later) => {
+    const own = { name: `${first} ${later.join()}`, token: 1 };
+    const errors: unknown[] = [];
+    const result = fence.transaction(pool as mysql.Pool, own, async (db) => {
+      await db.query(add(1));
+      await db.query(first);
+      // While the first transaction is open, the next holder would wait.
+      if (first !== 'SELECT 1') await fence.guard({ ...own, token: 2 }, other.query);
+      for (const sql of later) await db.query(sql).catch(({ code }) => errors.push(code));
+    });
+    await expect(result).rejects.toMatchObject({ code: 'LOCKD_INVALID', outcome: 'unknown' });
+    expect(errors.filter((code) => code !== 'LOCKD_INVALID')).toEqual([]);
+    expect(await sales()).toEqual([1]);
+  });
+
+  test('statements that change nothing keep the transaction, its savepoints and its diagnostics', async () => {
+    await run(async (db) => {
+      for (const sql of [
+        add(1),
+        'SAVEPOINT a',
+        'SET @x = 1',
+        add(2),
+        'ROLLBACK TO a',
+        'DELETE FROM sales WHERE id = 9',
+      ])
+        await db.query(sql);
+      expect(await rowsOf(db.query('SELECT ROW_COUNT() AS n'))).toEqual([{ n: 0 }]);
+      await db.query('INSERT IGNORE INTO sales VALUES (1)');
+      expect(await rowsOf(db.query('SHOW WARNINGS'))).toMatchObject([{ Code: 1062 }]);
+    });
+    expect(await sales()).toEqual([1]);
+  });
+
+  test('if the function throws while a stream is paused, it rejects, and the next transaction passes', async () => {
+    const error = new Error('a bad row');
+    // Otherwise the server would end the connection by itself.
+    await (pool as mysql.Pool).query('SET SESSION net_write_timeout = 3600');
+    const result = fence.transaction(pool as mysql.Pool, lock, async (db) => {
+      await db.query(add(1));
+      const connection = db.connection as unknown as withCallbacks.Connection;
+      await once(connection.query("SELECT repeat('x', 1000) FROM seats a, seats b, seats c").stream(), 'readable');
+      throw error;
+    });
+    await expect(result).rejects.toBe(error);
+    expect(await sales()).toEqual([]);
   });
 
   test.each([

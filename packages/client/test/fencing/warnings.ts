@@ -4,7 +4,7 @@ import { vi } from 'vitest';
 export function recordWarnings(): readonly string[] {
   const warnings: string[] = [];
   vi.spyOn(process, 'emitWarning').mockImplementation((warning) => {
-    if (/guard/.test(String(warning))) warnings.push(String(warning));
+    if (/guard|transaction of lock/.test(String(warning))) warnings.push(String(warning));
   });
   return warnings;
 }
