@@ -3,7 +3,7 @@
  * abstract, and every disk ends with its instance. There are no partitions, failure domains or restarts.
  */
 import { type NodeId, nodeId } from '@lockd/raft';
-import type { MembershipPolicy } from 'lockd/simulator';
+import { type MembershipPolicy, timing } from 'lockd/simulator';
 
 export type Policy = typeof MembershipPolicy;
 
@@ -57,8 +57,11 @@ export interface State {
   readonly starts: number;
 }
 
-/** Steps of one pace happen in any order, but only while no quicker step is possible. */
-const PACES = ['message', 'second', 'sparesMs', 'failedAfterMs', 'handover', 'later'] as const;
+/**
+ * Steps of one pace happen in any order, but only while no quicker step is possible. The repository's
+ * `test/timing.test.ts` checks that the durations have this order.
+ */
+const PACES = ['message', 'second', 'spares', 'failure', 'handover', 'later'] as const;
 
 export interface Step {
   readonly what: string;
@@ -178,15 +181,15 @@ export class Model {
   }
 
   #viewOf({ instances, isLeaderNew, wasFull }: State): MembershipPolicy.EmbeddedView | undefined {
-    const { failedAfterMs, removeAfterMs, shrinkAfterMs, sparesMs, calmMs } = this.#policy.AUTOPILOT;
+    const { FAILED_AFTER_MS, REMOVE_AFTER_MS, SHRINK_AFTER_MS, SPARES_MS, HANDOVER_MS } = timing;
     const leader = instances.find(({ leads }) => leads);
     if (leader === undefined) return undefined;
-    const silentMs = { none: 0, noticed: 500, failed: failedAfterMs, expired: removeAfterMs };
-    const leavingMs = { none: undefined, 'begun-after-loss': 0, begun: 0, short: shrinkAfterMs, long: sparesMs };
+    const silentMs = { none: 0, noticed: 500, failed: FAILED_AFTER_MS, expired: REMOVE_AFTER_MS };
+    const leavingMs = { none: undefined, 'begun-after-loss': 0, begun: 0, short: SHRINK_AFTER_MS, long: SPARES_MS };
     return {
       mode: 'embedded',
       leader: leader.name,
-      ledMs: isLeaderNew ? 0 : calmMs,
+      ledMs: isLeaderNew ? 0 : HANDOVER_MS,
       wasFull,
       keepsVoters: this.#rollout.minVoters === 3,
       applicants: instances.filter(({ role }) => role === 'applicant').map((each) => this.#applicantOf(each)),
@@ -272,7 +275,7 @@ export class Model {
     if (role === 'applicant') return step('second', 'no longer applies', { role: 'spare' });
     if (role === 'spare' || silence === 'expired') return undefined;
     if (silence === 'none') return step('second', 'misses heartbeats', { silence: 'noticed' });
-    if (silence === 'noticed') return step('failedAfterMs', 'counts as failed', { silence: 'failed', wait: 'none' });
+    if (silence === 'noticed') return step('failure', 'counts as failed', { silence: 'failed', wait: 'none' });
     return role === 'voter' ? undefined : step('later', 'is due for removal', { silence: 'expired' });
   }
 
@@ -285,8 +288,8 @@ export class Model {
     if (this.#isSettled(state) && this.#policy.isKept(view, instance.name))
       return step('message', 'is released, and exits with its vote', EXITED);
     if (instance.wait === 'begun-after-loss' && isLossUnnoticed) return undefined;
-    if (instance.wait.startsWith('begun')) return step('second', 'has waited for shrinkAfterMs', { wait: 'short' });
-    if (instance.wait === 'short') return step('sparesMs', 'has waited for sparesMs', { wait: 'long' });
+    if (instance.wait.startsWith('begun')) return step('second', 'has waited for SHRINK_AFTER_MS', { wait: 'short' });
+    if (instance.wait === 'short') return step('spares', 'has waited for SPARES_MS', { wait: 'long' });
     return step('handover', 'times out, and exits with its vote', EXITED);
   }
 
@@ -294,7 +297,7 @@ export class Model {
     if (state.isLeaderNew)
       yield this.#stepTo('second', 'the leader is no longer new', { ...state, isLeaderNew: false });
     if (state.wasFull && view.members.length < this.#policy.AUTOPILOT.fullSize)
-      yield this.#stepTo('sparesMs', 'the cluster no longer counts as full', { ...state, wasFull: false });
+      yield this.#stepTo('spares', 'the cluster no longer counts as full', { ...state, wasFull: false });
     if (state.change === 'proposed')
       yield this.#stepTo('message', 'the joint configuration is committed', { ...state, change: 'joint' });
     if (state.change === 'joint') {

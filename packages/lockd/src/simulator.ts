@@ -4,6 +4,7 @@
  */
 
 export type * as MembershipPolicy from './cluster/autopilot-policy.ts';
+export * as timing from './cluster/timing.ts';
 export { Clustered } from './embed/app-thread/several-machines/clustered.ts';
 export type { Election, HostedInstance, Machine } from './embed/app-thread/several-machines/machine.ts';
 export { LocalProcesses } from './embed/discovery/local-processes.ts';

@@ -5,10 +5,7 @@ import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
 import type { AutopilotDependencies, Roster } from './autopilot.ts';
 import type { ListedView, MemberView } from './autopilot-policy.ts';
-
-const INQUIRY_INTERVAL_MS = 1000;
-/** A node's report that its directory is empty is valid for this long, because it may restart with its data. */
-const ANSWER_VALID_MS = 1500;
+import { INQUIRY_INTERVAL_MS, INQUIRY_VALID_MS } from './timing.ts';
 
 export interface ListedMembersDependencies extends Pick<AutopilotDependencies, 'self' | 'clock' | 'driver'> {
   /** Names in this node's `--initial-cluster`. */
@@ -49,7 +46,7 @@ export class ListedMembers implements Roster {
     }
     const empty = listed.filter((name) => {
       const answer = this.#empty.get(name);
-      if (answer === undefined || nowMs - answer.atMs > ANSWER_VALID_MS) return false;
+      if (answer === undefined || nowMs - answer.atMs > INQUIRY_VALID_MS) return false;
       const registered = driver.instanceOf(name);
       const isMember = members.some((member) => member.name === name);
       return !isMember || (registered !== undefined && registered !== answer.hello.identity.instanceId);

@@ -1,21 +1,12 @@
 import { warn } from '@lockd/client/protocol';
+import { HOST_CHECK_MS, NO_HOST_MS, TOUCH_MS } from '../../cluster/timing.ts';
 import { installationError } from '../../storage/installation.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
 import { type Clock, keptAlive, sleep } from '../../support/clock.ts';
 import type { StartMarker } from './start-marker.ts';
 
-/** Interval at which a waiting process reads the marker. */
+/** Interval at which a waiting process reads the marker. It also probes, because a marker can be stale. */
 const POLL_MS = 100;
-/**
- * Interval at which it also probes, because a marker can lie beside a running server. Frequent probes of many waiters
- * would take the CPU from the process that they wait for.
- */
-const PROBE_MS = 1000;
-const TOUCH_MS = 500;
-/** A process starts the server at most once in this time. */
-const RETRY_MS = 1000;
-/** A process that has lost its files warns if no other has taken over after this time. */
-const NO_HOST_MS = 3000;
 
 export interface HostElectionDependencies<Server> {
   readonly marker: StartMarker;
@@ -68,7 +59,7 @@ export class HostElection<Server> {
     while (!this.#isStopped && this.#server === undefined) {
       if (clock.nowMs() >= probeAtMs || this.#readMarker() !== 'live') {
         if (await probe()) break;
-        probeAtMs = clock.nowMs() + PROBE_MS;
+        probeAtMs = clock.nowMs() + HOST_CHECK_MS;
         const isDue = clock.nowMs() >= this.#retryAtMs;
         if (!isDue && this.#failure !== undefined) throw this.#failure;
         if (isDue && (await this.#tryToHost(probe))) break;
@@ -116,7 +107,7 @@ export class HostElection<Server> {
       }
     } catch (error) {
       this.#failure = error as Error;
-      this.#retryAtMs = clock.nowMs() + RETRY_MS;
+      this.#retryAtMs = clock.nowMs() + HOST_CHECK_MS;
       throw error;
     }
     return true;
@@ -140,7 +131,7 @@ export class HostElection<Server> {
   async #start(): Promise<void> {
     const { clock, start } = this.#dependencies;
     this.#server = await start();
-    this.#retryAtMs = clock.nowMs() + RETRY_MS;
+    this.#retryAtMs = clock.nowMs() + HOST_CHECK_MS;
   }
 
   #keepTouching(): () => void {

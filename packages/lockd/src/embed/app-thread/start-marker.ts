@@ -1,6 +1,7 @@
 /** The file `starting`, by which a process announces that it is starting the server of a data directory. */
 import { lstatSync, lutimesSync, readFileSync, readlinkSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { MAX_UNTOUCHED_MS } from '../../cluster/timing.ts';
 import { atExit } from '../../support/at-exit.ts';
 import type { Clock } from '../../support/clock.ts';
 import { isInContainer } from './container.ts';
@@ -9,8 +10,6 @@ import { isInContainer } from './container.ts';
 const MAX_START_MS = 10_000;
 /** A marker that has no process ID after this time was left incomplete by a crash. */
 const MAX_WRITE_MS = 500;
-/** In a container, a marker that has not been touched for this long has lost its owner. */
-const MAX_UNTOUCHED_MS = 2000;
 
 /** A marker is abandoned once it has been seen with one `version` for `timeoutMs`. */
 export interface MarkerReading {

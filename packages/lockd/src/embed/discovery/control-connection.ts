@@ -1,4 +1,5 @@
 import type { NodeStatus } from '@lockd/client/protocol';
+import { ANSWER_TIMEOUT_MS } from '../../cluster/timing.ts';
 import { isCount } from '../../lock-table/commands/shape.ts';
 import type { Clock } from '../../support/clock.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';
@@ -6,7 +7,6 @@ import { RequestConnection, RequestFailure } from '../../support/request-connect
 import { type AnswerTo, type ArgumentsOf, type ControlOperation, parseAnswer } from './control-table.ts';
 import type { Report } from './protocol.ts';
 
-const ANSWER_TIMEOUT_MS = 3000;
 const NOT_AN_INSTANCE = 'the server at this address is not an embedded lockd instance';
 
 /** The `code` of a socket error if the server has responded, but with another protocol. */

@@ -1,14 +1,9 @@
 /** The processes of one machine that share an instance, and the rule for when that instance leaves its cluster. */
 import { refused } from '../../cluster/admin-operation.ts';
+import { REGISTER_MS } from '../../cluster/timing.ts';
 import type { Clock } from '../../support/clock.ts';
 import type { AnswerTo, Received } from './control-table.ts';
 import type { Registration } from './protocol.ts';
-
-/**
- * When another process takes over as the instance's host, the remaining processes need this long to register again.
- * They poll once a second.
- */
-const REGISTER_MS = 1500;
 
 export interface LocalProcessesDependencies {
   readonly clock: Pick<Clock, 'after'>;

@@ -1,14 +1,10 @@
+import { REQUEST_VALID_MS } from '../../cluster/timing.ts';
 import type { Clock } from '../../support/clock.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';
 
 const TIMEOUT_MS = 2000;
 /** A port that was not reached is dialled again after this time. */
 const RETRY_MS = 500;
-/**
- * A result is cached for this long. An instance repeats its join request sooner, and later the address may belong to
- * another instance.
- */
-const RESULT_VALID_MS = 2000;
 const MAX_ADDRESSES = 256;
 /**
  * New addresses are dialled one after another, because a burst of TLS handshakes, and of the joins that follow them,
@@ -42,7 +38,9 @@ export class PeerPortChecks {
   /** Returns the last result for this peer address, and starts an attempt if one is due. Call it until it succeeds. */
   check(address: string): PortCheck {
     const nowMs = this.#clock.nowMs();
-    for (const [other, { endedMs }] of this.#checks) if (nowMs - endedMs >= RESULT_VALID_MS) this.#checks.delete(other);
+    // An older result may be that of another instance, which had this address.
+    for (const [other, { endedMs }] of this.#checks)
+      if (nowMs - endedMs >= REQUEST_VALID_MS) this.#checks.delete(other);
     const last = this.#checks.get(address);
     const result = last?.result ?? { isReached: false };
     const isDue = last === undefined ? this.#admitsNew(nowMs) : nowMs - last.endedMs >= RETRY_MS;

@@ -5,17 +5,13 @@ import { mkdir, readdir, rename } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { warnOnce } from '@lockd/client/protocol';
 import { syncDirectory } from '@lockd/raft/system';
+import { UNLOCKED_MS } from '../../../cluster/timing.ts';
 import { loadChunk } from '../../../storage/installation.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
 import { type Clock, pause } from '../../../support/clock.ts';
 import { directoryName } from '../directory.ts';
 import type { InstanceSettings } from '../options.ts';
 
-/**
- * A directory must stay unlocked for this long to count as unused. It is also unlocked briefly while its instance
- * starts, or moves to another process.
- */
-const UNLOCKED_MS = 2000;
 const POLL_MS = 50;
 /** Time to wait for other processes that are choosing a directory for this port. */
 const TURN_TIMEOUT_MS = 60_000;

@@ -1,4 +1,5 @@
 import type { JoinStatus } from '../../../cluster/autopilot-policy.ts';
+import { NO_QUORUM_AFTER_MS, UNINITIALIZED_AFTER_MS } from '../../../cluster/timing.ts';
 import { PARTITION_CHECK } from '../../../node/remedies.ts';
 import type { Unreachable } from '../../discovery/control-connection.ts';
 import {
@@ -13,20 +14,10 @@ import type { InstanceState } from './controller-policy.ts';
 import type { Outage } from './member.ts';
 
 /**
- * An instance reports `uninitialized` only after this time, because instances that start together need it to find each
- * other.
- */
-const UNINITIALIZED_AFTER_MS = 3000;
-/**
  * If discovery does not list the instance itself, the instance waits this long before it reports `uninitialized`. Such
  * a list may come from a stale cache, and may omit a running cluster too.
  */
 const UNLISTED_AFTER_MS = 60_000;
-/**
- * An instance reports `no-quorum` only after this time, because a cluster without a leader may just be restarting.
- * Until then it is not ready, which keeps a rolling deploy from deleting the voters' disks.
- */
-const NO_QUORUM_AFTER_MS = 30_000;
 
 export const HAS_LEFT = 'this instance has left the cluster: it gets locks as a client, and cannot become a voter';
 

@@ -1,9 +1,7 @@
-import { PEER_LIMITS } from '../../../peers/limits.ts';
+import { EARLY_PEER_MS } from '../../../cluster/timing.ts';
 import type { Clock } from '../../../support/clock.ts';
 import { type FrameSocket, SOCKET_OPEN } from '../../../support/frame-socket.ts';
 
-/** How long a peer connection may wait for the node to start. The dialing node needs the rest for its handshake. */
-const HOLD_MS = PEER_LIMITS.handshakeTimeoutMs / 2;
 const MAX_HELD = 16;
 
 /**
@@ -25,7 +23,7 @@ export class EarlyPeers {
     if (socket.pause === undefined || this.#held.size >= MAX_HELD) return false;
     socket.pause();
     socket.on('error', () => {});
-    const cancelTimeout = this.#clock.after(HOLD_MS, () => {
+    const cancelTimeout = this.#clock.after(EARLY_PEER_MS, () => {
       this.#held.delete(socket);
       socket.terminate();
     });

@@ -1,5 +1,5 @@
+import { CHECK_MS, MIN_REPEAT_MS } from '../../../cluster/timing.ts';
 import type { Clock } from '../../../support/clock.ts';
-import { TIMING } from './controller-policy.ts';
 
 /** An interruptible sleep between two iterations of the controller's loop. */
 export class Pause {
@@ -25,16 +25,16 @@ export class Pause {
    * Ends the current pause, or shortens the next one. That one stays brief, so that clients cannot make the loop spin.
    */
   wake(): void {
-    this.#endWithin(this.#current === undefined ? TIMING.minRepeatMs : 0);
+    this.#endWithin(this.#current === undefined ? MIN_REPEAT_MS : 0);
   }
 
   /**
-   * Ends the pause within `checkMs`. The delay differs between instances, so that their probes do not all coincide
+   * Ends the pause within `CHECK_MS`. The delay differs between instances, so that their probes do not all coincide
    * with an election.
    */
   shorten(): void {
     const nowMs = this.#clock.nowMs();
-    this.#endWithin(TIMING.checkMs - ((nowMs - (this.#current?.sinceMs ?? nowMs)) % TIMING.checkMs));
+    this.#endWithin(CHECK_MS - ((nowMs - (this.#current?.sinceMs ?? nowMs)) % CHECK_MS));
   }
 
   #endWithin(delayMs: number): void {

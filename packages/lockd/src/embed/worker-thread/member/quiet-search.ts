@@ -3,12 +3,13 @@
  * sample, the TLS handshakes would take most of a core. Instead, each keeps a few connections open, if possible to the
  * voters, and opens at most one more a second. News of a leader spreads over the open connections.
  */
+
+import { BACK_OFF_AFTER_MS } from '../../../cluster/timing.ts';
 import type { Unreachable } from '../../discovery/control-connection.ts';
 import type { ProbePlan, ProbeResults } from '../../discovery/prober.ts';
 import type { Report } from '../../discovery/protocol.ts';
 
 const SMALL_FLEET = 10;
-const BACK_OFF_AFTER_MS = 10_000;
 /** Number of open connections that a probe uses, and the limit of the lists of `Leads`. */
 const FEW = 3;
 /** One in this many probes dials a random address. */

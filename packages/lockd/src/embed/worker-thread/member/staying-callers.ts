@@ -1,9 +1,5 @@
+import { HANDOVER_MS, TOGETHER_MS } from '../../../cluster/timing.ts';
 import type { Clock } from '../../../support/clock.ts';
-
-/** An instance counts as staying for at most this long after its last call. */
-const VALID_MS = 10_000;
-/** Instances that stop together get their signals within this time. */
-const TOGETHER_MS = 3000;
 
 interface Call {
   readonly atMs: number;
@@ -36,7 +32,7 @@ export class StayingCallers {
     this.#calls.delete(client);
     if (isStaying) this.#calls.set(client, { atMs, connection });
     for (const [caller, call] of this.#calls) {
-      if (atMs - call.atMs < VALID_MS) break;
+      if (atMs - call.atMs < HANDOVER_MS) break;
       this.#calls.delete(caller);
     }
   }
@@ -48,7 +44,7 @@ export class StayingCallers {
   list(): string[] {
     const nowMs = this.#clock.nowMs();
     const stays = ({ atMs, connection }: Call): boolean =>
-      nowMs - atMs < VALID_MS && (!connection.isClosed || atMs - this.#leavingSinceMs >= TOGETHER_MS);
+      nowMs - atMs < HANDOVER_MS && (!connection.isClosed || atMs - this.#leavingSinceMs >= TOGETHER_MS);
     return [...this.#calls].flatMap(([client, call]) => (stays(call) && !this.#members.includes(client) ? client : []));
   }
 }

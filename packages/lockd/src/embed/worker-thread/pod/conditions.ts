@@ -1,16 +1,10 @@
 /** The conditions under which a cluster may be created or replaced without an operator, as pure functions. */
 import type { Member } from '@lockd/client/protocol';
+import { LEADERLESS_WITHOUT_QUORUM_MS, NO_QUORUM_AFTER_MS } from '../../../cluster/timing.ts';
 import type { Unreachable } from '../../discovery/control-connection.ts';
 import { familyOf } from '../../discovery/init.ts';
 import { addressOf, type ClusterRecord, isLater, MAX_HOST_IN_NAME, type Report } from '../../discovery/protocol.ts';
 import { mayRun, type Pod, type PodIdentity } from '../../kubernetes/pod.ts';
-
-/**
- * A cluster whose quorum is still present is replaced only after this long without a leader, because its voters may
- * just be restarting or electing one.
- */
-const LEADERLESS_MS = 30_000;
-export const LEADERLESS_WITHOUT_QUORUM_MS = 5000;
 
 /** A list of the pods that match the selector, and the responses from their addresses. */
 export interface Observation {
@@ -79,7 +73,7 @@ export function judge(observation: Observation, self: PodIdentity, clientOf: (ip
   const hasNoLog = ofLost.every(({ name }) => name === null);
   const lacksQuorum = hasNoLog || (voters.length > 0 && 2 * missing.length >= voters.length);
   const leaderlessMs = Math.min(...reports.flatMap((report) => (report.cluster === null ? [] : report.leaderlessMs)));
-  const waitMs = Math.max(0, (lacksQuorum ? LEADERLESS_WITHOUT_QUORUM_MS : LEADERLESS_MS) - leaderlessMs);
+  const waitMs = Math.max(0, (lacksQuorum ? LEADERLESS_WITHOUT_QUORUM_MS : NO_QUORUM_AFTER_MS) - leaderlessMs);
   return { type: 'clear', plan, waitMs };
 }
 
