@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { warnOfOtherApplication, watchCheckouts } from '../../../../src/embed/app-thread/one-machine/shared-port.ts';
+import { registerCheckout, warnOfOtherApplication } from '../../../../src/embed/app-thread/one-machine/shared-port.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { including, processWarnings, temporaryDirectory } from '../../helpers.ts';
 
@@ -17,7 +17,7 @@ function setUp() {
     if (kind === 'git') writeFileSync(join(root, path, '.git'), '');
     vi.stubEnv('NODE_ENV', environment);
     vi.spyOn(process, 'cwd').mockReturnValue(folder);
-    return watchCheckouts({ dataDir, port: 7000 }, prefix, clock);
+    return registerCheckout({ dataDir, port: 7000 }, prefix, clock);
   };
   const pass = async (minutes: number): Promise<void> => {
     for (let minute = 0; minute < minutes; minute++) {
@@ -63,14 +63,30 @@ test.each(DEPLOYED)('slow deploys, a rollback and a failed deploy (%s) cause no 
   }
   (await startIn(`v4 ${kind}`))();
   await pass(70);
+  await startIn(`v3 ${kind}`);
   expect([warnings, readdirSync(records).length]).toEqual([[], 1]);
 });
 
-test.each(DEPLOYED)('two folders (%s) that keep running warn once each', async (kind) => {
+test.each([
+  ['a git production', 'a/.next/standalone copy production'],
+  ['a git', 'a/build copy production'],
+  ['a copy production', 'a/.next/standalone copy production'],
+  ['v1 git production', 'v2 git production'],
+])('a worker (%s) and a server (%s) cause no warning, however long they run side by side', async (worker, server) => {
   const { warnings, startIn, pass } = setUp();
-  for (const folder of ['live', 'staging']) await startIn(`${folder} ${kind}`);
+  for (const start of [worker, server]) await startIn(start);
+  await pass(120);
+  await startIn(worker);
+  expect(warnings).toEqual([]);
+});
+
+test('a checkout that has run for hours is found by the next one, which alone warns', async () => {
+  const { root, warnings, startIn, pass } = setUp();
+  await startIn('a git');
+  await pass(180);
+  await startIn('b git');
   await pass(60);
-  expect(warnings).toEqual(Array(2).fill(including('side by side for 30 minutes')));
+  expect(warnings).toEqual([including(`its checkout in ${join(root, 'a')}`)]);
 });
 
 test.each([{ prefix: 'staging/' }, { name: 'worker' }])(
@@ -122,6 +138,6 @@ test('a deleted working directory does not prevent the start', async () => {
     throw new Error('ENOENT');
   });
   warnOfOtherApplication(settings);
-  await watchCheckouts(settings, '', new FakeClock());
+  await registerCheckout(settings, '', new FakeClock());
   expect(readdirSync(settings.dataDir)).toEqual([]);
 });
