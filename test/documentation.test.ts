@@ -46,12 +46,14 @@ describe('CLI flags in the manual', () => {
   const flagsOn = (page: string): string[] =>
     found(textOf(page), /(?<![\w-])--[a-z][a-z-]+/g).filter((flag) => !flagsOfOthers.includes(flag));
 
-  // Skip docs/internals/fault-injection.md, which describes the flags of the test tools instead of the CLI.
-  test.each(
-    [...pages.keys()].filter((page) => page.startsWith('docs/') && page !== 'docs/internals/fault-injection.md'),
-  )('%s mentions only CLI flags that exist', (page) => {
-    expect(flagsOn(page).filter((flag) => !flags.includes(flag))).toEqual([]);
-  });
+  // These pages describe the flags of the repository's tools instead of the CLI.
+  const ofTools = /^docs\/internals\/(?:fault-injection|recipes|repository|tests)\.md$/;
+  test.each([...pages.keys()].filter((page) => page.startsWith('docs/') && !ofTools.test(page)))(
+    '%s mentions only CLI flags that exist',
+    (page) => {
+      expect(flagsOn(page).filter((flag) => !flags.includes(flag))).toEqual([]);
+    },
+  );
 });
 
 test('the manual and the files in deploy/ mention only metrics that exist', () => {
@@ -104,6 +106,11 @@ test('each pause in the README appears in the result that it links to, with the 
     expect(saved, `the figures of ${row}`).toEqual(expect.arrayContaining(found(cells, /([\d,]+) ms/g)));
     expect(textOf(path), `the version of ${row}`).toContain(`· lockd ${version} ·`);
   }
+});
+
+test.each(['docs/internals/recipes.md', 'docs/internals/tests.md'])('%s names only source files that exist', (page) => {
+  const named = found(textOf(page), /`([\w./-]+\.(?:ts|mjs))`/g);
+  expect(named.filter((name) => ![...texts.keys()].some((path) => `/${path}`.endsWith(`/${name}`)))).toEqual([]);
 });
 
 test('docs/README.md links to every page under docs/', () => {
