@@ -4,6 +4,21 @@
  */
 
 /**
+ * Whether the text is hex digits, a UUID, padded base64, or from `lockd credential`. After a `#`, a client does not send
+ * these even if its file has nothing else. What a node accepts does not depend on this.
+ */
+export function isGenerated(text: string): boolean {
+  return GENERATED.some((format) => format.test(text));
+}
+
+const GENERATED = [
+  /^(?:0x)?[\da-f]+$/i,
+  /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i,
+  /^(?:[\w+/-]{4})*[\w+/-]{2}[\w+/=-]=$/,
+  /^lockd_[\w-]{43}$/,
+];
+
+/**
  * Whether the text is clearly randomly generated, and not words, dates or a separator line. Returns false if in doubt.
  */
 export function isRandom(text: string): boolean {

@@ -117,7 +117,7 @@ describe('the auth tokens of a node', () => {
     expect(() => tokensOf({ clientTokenFiles: [write('tokens', comment)] })).toThrow(/every line is a comment/);
   });
 
-  test.each(['#k9$Lq2!vX7@pW4z', '#t7GmQ2xRbN8cLw4ZsYh0PdK5uVe3JaF6'])(
+  test.each(['#k9$Lq2!vX7@pW4z', '#t7GmQ2xRbN8cLw4Z.sYh0PdK5uVe3JaF6'])(
     'a node accepts the random-looking line %s of a token file despite its #, and warns with the line number',
     (secret) => {
       const { tokens, lines } = tokensOf({ clientTokenFiles: [write('tokens', `# team\n\n${secret}\n`)] });
@@ -151,6 +151,32 @@ describe('the auth tokens of a node', () => {
         expect(() => tokensIn(line)).toThrow(/only comments/);
       }),
     );
+  });
+
+  test('`#` before letters, digits and +/=_- is a comment, whatever the length and the alphabet', () => {
+    const texts = fc.noBias(fc.stringMatching(/^[\w+/=-]{8,64}$/, { size: 'max' }));
+    const forms = fc.constantFrom('#T', '###T', ' #T \r', '#"T"', "#'T'", '#"#T"');
+    fc.assert(
+      fc.property(texts, forms, (token, form) => {
+        const line = form.replace('T', token);
+        const { tokens } = tokensOf({ clientTokenFiles: [write('tokens', `${line}\nnew\n`)] });
+        expect([line, token, `#${token}`, 'new'].filter((each) => accepts(tokens, each))).toEqual(['new']);
+        expect(tokensIn(`${line}\nnew\n`)).toEqual(['new']);
+      }),
+    );
+  });
+
+  test('if such a comment is alone in its file, a client sends it, and a node revokes it with a warning', () => {
+    const line = '#t7GmQ2xRbN8cLw4ZsYh0PdK5uVe3JaF6';
+    expect([tokensIn(`#payments\n${line}\n`), tokensIn('#five')]).toEqual([[line], ['#five']]);
+    const clientTokenFiles = [write('tokens', `"${line}"`)];
+    const { tokens, lines } = tokensOf({ clientTokenFiles });
+    expect(accepts(tokens, line)).toBe(true);
+    write('tokens', line);
+    tokens.check();
+    expect(accepts(tokens, line)).toBe(false);
+    expect(lines[0]).toMatch(/WARN .*line 1: is ignored as a comment.*double quotes/);
+    expect(() => tokensOf({ clientTokenFiles })).toThrow(/every line is a comment.*double quotes/);
   });
 
   test('lockd status warns of an unquoted auth token that begins with #, until it is quoted', async () => {
