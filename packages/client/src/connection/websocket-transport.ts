@@ -4,7 +4,11 @@ import { invalid } from '../errors/errors.ts';
 import { headersProblem, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '../protocol/index.ts';
 import type { Connection, ConnectionHandler, Transport } from './transport.ts';
 
-/** TLS settings for `wss://` in Node.js. Values are PEM, as strings or bytes. Browsers use their own settings. */
+/**
+ * TLS settings for `wss://` in Node.js. Values are PEM, as strings or bytes. Browsers use their own settings. Each
+ * connection reads the properties again, so getters can supply renewed certificates. If a getter throws, that
+ * connection fails, and the client tries again.
+ */
 export interface TlsOptions {
   /**
    * The CA that signs the nodes' certificates.

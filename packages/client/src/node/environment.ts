@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { EnvironmentSettings } from '../api/connect/target.ts';
 import { fileFailure, parseSettings, readHeaders, settingIn, variableName } from '../protocol/index.ts';
 import { takesSecretVariable } from './secret.ts';
+import { tlsInFiles } from './tls-files.ts';
 
 /**
  * Reads the CLI's environment variables, then the file named by LOCKD_CONFIG. Empty variables count as unset. Throws if
@@ -17,13 +18,13 @@ export function settingsOfEnvironment(): EnvironmentSettings {
     return typeof text === 'number' ? String(text) : typeof text === 'string' && text !== '' ? text : undefined;
   };
   const text = (name: string): string | undefined => inVariable(name) ?? inFile(name);
-  const [ca, cert, key] = ['tls-ca', 'tls-cert', 'tls-key'].map((name) => {
-    const file = text(name);
-    return file === undefined ? undefined : read(variableName(name), file, (pem) => pem);
-  });
+  const [ca, cert, key] = ['tls-ca', 'tls-cert', 'tls-key'].map(text);
   const endpoints = text('endpoints');
   const credentials = credentialsBy(inVariable) ?? credentialsBy(inFile);
-  const tls = (ca ?? cert ?? key) === undefined ? undefined : { ca, cert, key };
+  const tls =
+    (ca ?? cert ?? key) === undefined
+      ? undefined
+      : tlsInFiles({ ca, cert, key }, { labelOf: (part) => variableName(`tls-${part}`), isStrict: false });
   const isSecretMeant = (credentials ?? tls) === undefined && takesSecretVariable(endpoints ?? '');
   const secretVariable = isSecretMeant ? inVariable('secret') : undefined;
   const header = readHeaders(text('header') ?? '');

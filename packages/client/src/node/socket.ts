@@ -64,6 +64,7 @@ export function openSocket(
   let isClosing = false;
   let firstDial: number | undefined;
   let cancelHedge: (() => void) | undefined;
+  let tlsOptions: ClientOptions | undefined;
 
   /** Returns the index of the host's IP address to dial first, and schedules a parallel dial to the next address. */
   function chooseAddress(hedges: number, count: number): number {
@@ -95,7 +96,7 @@ export function openSocket(
       ...(isSteady ? STEADY : OPTIONS),
       lookup,
       finishRequest,
-      ...(tls && tidyTls(tls)),
+      ...tlsOptions,
       ...(headers && { headers }),
       ...(agent && { agent: agent as Agent }),
     };
@@ -127,9 +128,10 @@ export function openSocket(
   }
 
   try {
+    tlsOptions = tls && tidyTls(tls);
     dial(0);
   } catch (error) {
-    // The endpoint is not a WebSocket address.
+    // The endpoint is not a WebSocket address, a getter of `tls` has thrown, or its key is unusable.
     queueMicrotask(() => handler.onClose(addressFailure(error, endpoint)));
   }
   return {
@@ -170,9 +172,9 @@ function reasonOf(error: NodeJS.ErrnoException, endpoint: string, tls: TlsOption
   return tlsProblem(error, endpoint, tls) ?? (error.message === '' ? (error.code ?? error.name) : error.message);
 }
 
-function tidyTls(tls: TlsOptions): ClientOptions {
-  const files = Object.fromEntries((['ca', 'cert', 'key'] as const).map((part) => [part, tidied(tls[part])]));
-  return { ...(tls as ClientOptions), ...files };
+/** Calls each getter once. */
+function tidyTls({ ca, cert, key, ...others }: TlsOptions): ClientOptions {
+  return { ...others, ca: tidied(ca), cert: tidied(cert), key: tidied(key) } as ClientOptions;
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { Agent } from 'node:http';
+import type { PemParts } from '@lockd/client/internal';
 import { directWebSocket } from '@lockd/client/node';
 import {
   type AdminAnswer,
@@ -28,8 +29,8 @@ export interface Access {
   readonly agent?: Agent | undefined;
   /** Whether to bypass the process's HTTP mocks and proxy agents. Default false. */
   readonly isDirect?: boolean;
-  /** PEM contents, from files or from a secret. Without `ca`, the default CAs of Node.js are trusted. */
-  readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined;
+  /** PEM contents, from a secret or from files, which each connection reads again. Without `ca`, the default CAs of Node.js are trusted. */
+  readonly tls: PemParts<string> | undefined;
 }
 
 export type NodeAnswer =

@@ -1,13 +1,16 @@
 import { readFileSync } from 'node:fs';
+import { tlsInFiles } from '@lockd/client/internal';
 import { readSecrets, secretTls } from '@lockd/client/node';
 import { fileFailure, passwordIn, readHeaders, tokensIn } from '@lockd/client/protocol';
-import { pemProblem, readPem } from '../../security/pem-files.ts';
 import { directoryAgent } from '../../storage/directory-socket.ts';
 import type { Access } from '../../support/node-connection.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { givenEndpoints, localIdentityOf, secretOf } from './target.ts';
 
 export type { Access };
+
+/** All connections of a command share the last good set of certificates. */
+const tlsBySettings = new WeakMap<Settings, Access['tls']>();
 
 export function accessOf(settings: Settings): Access {
   const read = readHeaders(settings.text('header') ?? '');
@@ -27,19 +30,20 @@ function identityOf(settings: Settings): Access {
     };
   const secret = secretOf(settings);
   if (secret !== undefined) return { credentials: undefined, clusterId, tls: tlsFromSecret(secret) };
-  const [ca, cert, key] = (['tls-ca', 'tls-cert', 'tls-key'] as const).map((name) => pemFile(settings, name));
+  const tls = tlsBySettings.get(settings) ?? tlsFromFiles(settings);
+  tlsBySettings.set(settings, tls);
+  return { ...credentialsOf(settings), clusterId, tls };
+}
+
+function tlsFromFiles(settings: Settings): Access['tls'] {
+  const [ca, cert, key] = ['tls-ca', 'tls-cert', 'tls-key'].map((name) => settings.text(name));
   if ((cert === undefined) !== (key === undefined)) throw usage('--tls-cert and --tls-key must be used together');
-  const files = { ca: settings.text('tls-ca'), cert: settings.text('tls-cert'), key: settings.text('tls-key') };
-  const problem = pemProblem(files, { ca, cert, key });
-  if (problem !== undefined) throw usage(`--tls-${problem.part}: ${problem.text}`);
-  return {
-    ...credentialsOf(settings),
-    clusterId,
-    tls:
-      ca === undefined && cert === undefined
-        ? undefined
-        : { ...(ca === undefined ? {} : { ca }), ...(cert === undefined || key === undefined ? {} : { cert, key }) },
-  };
+  if (ca === undefined && cert === undefined) return undefined;
+  try {
+    return tlsInFiles({ ca, cert, key }, { labelOf: (part) => `--tls-${part}:`, isStrict: true });
+  } catch (error) {
+    throw usage((error as Error).message);
+  }
 }
 
 /**
@@ -62,15 +66,5 @@ function credentialsOf(settings: Settings): Pick<Access, 'credentials' | 'creden
     return { credentials: tokensIn(readFileSync(credentialsFile, 'utf8'))[0], credentialsFile };
   } catch (error) {
     throw usage(`--credentials-file ${fileFailure(credentialsFile, error)}`);
-  }
-}
-
-function pemFile(settings: Settings, name: string): string | undefined {
-  const path = settings.text(name);
-  if (path === undefined) return undefined;
-  try {
-    return readPem(readFileSync(path)).pem;
-  } catch (error) {
-    throw usage(`--${name}: ${fileFailure(path, error)}`);
   }
 }

@@ -1,6 +1,5 @@
-import { X509Certificate } from 'node:crypto';
-import { tidyPem } from '@lockd/client/protocol';
-import { shellWord } from '../support/shell-word.ts';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { tidyPem } from '../protocol/index.ts';
 
 /** A certificate, its private key and the trusted CAs, as paths or contents of PEM files. */
 export interface PemParts<Part> {
@@ -43,7 +42,7 @@ export function certificatesIn(pem: string | Buffer = ''): X509Certificate[] {
 
 /**
  * Returns undefined if TLS can use these files. OpenSSL does not report which file is wrong, and accepts a CA file
- * without certificates, which would lock everyone out. `cert` and `key` must be given together.
+ * without certificates, which would lock everyone out.
  */
 export function pemProblem(files: PemParts<string>, pem: PemParts<string | Buffer>): PemProblem | undefined {
   for (const part of ['ca', 'cert'] as const) {
@@ -51,26 +50,23 @@ export function pemProblem(files: PemParts<string>, pem: PemParts<string | Buffe
     if (content !== undefined && !holdsCertificate(content))
       return { part, text: `${files[part]} contains no complete PEM certificate (-----BEGIN CERTIFICATE-----)` };
   }
-  if (pem.cert === undefined) return undefined;
+  if (pem.cert === undefined || pem.key === undefined) return undefined;
   try {
+    // A secure context would accept an empty key, and one of another algorithm than the certificate's.
+    if (!new X509Certificate(pem.cert).checkPrivateKey(createPrivateKey({ key: pem.key, passphrase: '' }))) {
+      const text = `${files.key} is not the key of the first certificate in ${files.cert}: put the matching certificate first`;
+      return { part: 'key', text };
+    }
     process.getBuiltinModule('node:tls').createSecureContext(pem);
     return undefined;
   } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    return { part: 'key', text: keyProblem(files, String(pem.key), code, message) };
+    return { part: 'key', text: keyProblem(files, String(pem.key), (error as Error).message) };
   }
 }
 
-function keyProblem(
-  { cert, key }: PemParts<string>,
-  content: string,
-  code: string | undefined,
-  message: string,
-): string {
-  if (code === 'ERR_OSSL_X509_KEY_VALUES_MISMATCH')
-    return `${key} is not the key of the first certificate in ${cert}: put the matching certificate first`;
+function keyProblem({ cert, key }: PemParts<string>, content: string, message: string): string {
   if (/^-----BEGIN ENCRYPTED|^Proc-Type:.*ENCRYPTED/m.test(content))
-    return `${key} is protected by a password, which is not supported: decrypt the key (openssl pkey -in ${shellWord(String(key))})`;
+    return `${key} is protected by a password, which is not supported: decrypt the key with openssl pkey`;
   return /-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(content)
     ? `${key} does not work with ${cert}: ${message}`
     : `${key} contains no PEM private key (-----BEGIN PRIVATE KEY-----)`;
