@@ -1,9 +1,11 @@
-// `npm run types:check`: compares the declarations of every release with those that would be published now.
+// `npm run types:check`: compares the declarations of every release with those that would be published now, and
+// compiles frozen programs against them.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findBreaks } from '../tools/released-types/compare.mjs';
+import { frozenErrors } from '../tools/released-types/frozen.mjs';
 import { readJson, root } from './lib/root.mjs';
 import { aliasOf, exportsOf, publicPackages } from './package/contents.mjs';
 import { compileDeclarations, writeDeclarations } from './package/declarations.mjs';
@@ -19,20 +21,26 @@ const INTERNALS = ['TableState', 'CompletionList', 'Usage'];
 /** Breaks that a later release has already published, by the version that they break. Mend a new break instead. */
 const PUBLISHED = readJson('tools/released-types/published-breaks.json');
 
+/** Releases up to 0.8.0 gained overloads and wider options, so those count as breaks only since then. */
+const isExact = ([{ version }]) => !/^0\.[1-7]\./.test(version);
+
+const NODE_TYPES = { types: ['node'], typeRoots: [join(root, 'tools/node_modules/@types')] };
+
 const folder = mkdtempSync(join(tmpdir(), 'lockd-types-'));
 try {
   if ((await compileDeclarations()) !== 0) throw new Error('the declarations could not be compiled');
   for (const description of publicPackages) writeDeclarations(description, join(folder, description.sources));
   const releases = readdirSync(KEPT).map(unpack);
-  const found = findBreaks(releases, {
-    handles: HANDLES,
-    internals: INTERNALS,
-    types: ['node'],
-    typeRoots: [join(root, 'tools/node_modules/@types')],
-  });
+  const found = findBreaks(releases, { handles: HANDLES, internals: INTERNALS, isExact, ...NODE_TYPES });
   for (const [index, modules] of releases.entries()) {
     const [{ version }] = modules;
-    const breaks = found[index].filter((line) => !PUBLISHED[version]?.includes(line));
+    const errorsWith = (side) =>
+      frozenErrors(version, Object.fromEntries(modules.map((module) => [module.name, [module[side]]])), NODE_TYPES);
+    const breaks = [
+      ...found[index].filter((line) => !PUBLISHED[version]?.includes(line)),
+      ...errorsWith('before').map((error) => `does not compile with its own release: ${error}`),
+      ...errorsWith('after'),
+    ];
     process.stdout.write(`${version}: ${modules.length} entry points, ${breaks.length} new breaks\n`);
     for (const line of breaks) process.stdout.write(`  ${line}\n`);
     if (breaks.length > 0) process.exitCode = 1;

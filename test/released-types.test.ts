@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { findBreaks } from '../tools/released-types/compare.mjs';
 
 const RELEASED = `
-export interface Options { name: string; wait?: number | string; onLost?(event: { at: number }): void }
+export interface Options { name: string; mode?: 'sync'; wait?: number | string; onLost?(event: { at: number }): void }
 export interface Lock { token: number; state: 'held' | 'lost'; extend(ms: number): void }
 export declare function acquire(options: Options): Promise<Lock>;
 export declare function send(message: { type: 'a' | 'b' } | { type: 'c'; id: number }): void;`;
@@ -30,15 +30,35 @@ const CHANGES: [string, string, ...string[]][] = [
   ['send', 'post', 'send: is no longer exported by example'],
 ];
 
-test('the comparison of declarations allows additions, and reports narrower inputs and weaker outputs', () => {
+/** Changes that keep every call compiling, but not test doubles or code that reads options. */
+const WIDENINGS: typeof CHANGES = [
+  ['name: string', 'name: string; more?: 1'],
+  ['ms: number', 'ms: number, why?: string'],
+  ["'a' | 'b'", "'a' | 'b' | 'd'"],
+  ['name: string', 'name: string | number', 'Options.name: may now be number'],
+  ['name: string', 'name: unknown', 'Options.name: may now be unknown'],
+  ["'sync'", "'sync' | 'async'", 'Options.mode: may now be "async"'],
+  ['ms: number', 'ms: number | string', 'Lock.extend(ms): may now be string'],
+  ['extend(', 'extend(until: Date): void; extend(', 'Lock.extend: has a new overload'],
+];
+
+function breaksOf(changes: typeof CHANGES, isExact: boolean): string[][] {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-types-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const before = join(folder, 'released.d.ts');
   writeFileSync(before, RELEASED);
-  const releases = CHANGES.map(([text, replacement], index) => {
+  const releases = changes.map(([text, replacement], index) => {
     const after = join(folder, `${index}.d.ts`);
     writeFileSync(after, RELEASED.replace(text, replacement));
     return [{ name: 'example', before, after }];
   });
-  expect(findBreaks(releases, { lib: ['lib.es5.d.ts'] })).toEqual(CHANGES.map((change) => change.slice(2)));
+  return findBreaks(releases, { lib: ['lib.es5.d.ts'], isExact: () => isExact });
+}
+
+test('the comparison of declarations allows additions, and reports narrower inputs and weaker outputs', () => {
+  expect(breaksOf(CHANGES, false)).toEqual(CHANGES.map((change) => change.slice(2)));
+});
+
+test('the exact comparison also reports new overloads and wider inputs', () => {
+  expect(breaksOf(WIDENINGS, true)).toEqual(WIDENINGS.map((change) => change.slice(2)));
 });
