@@ -41,7 +41,7 @@ for (const file of readdirSync(dist).filter((name) => name.endsWith('.tgz'))) {
   process.stdout.write(`
 ${manifest.name}@${manifest.version}
   ${files} files, ${Math.ceil(content.length / 1024)} kB, sha512-${createHash('sha512').update(content).digest('base64')}
-  repository: ${manifest.repository ?? "none: links on the registry's page would lead nowhere (--repository URL)"}
+  repository: ${manifest.repository?.url ?? "none: links on the registry's page would lead nowhere (--repository URL)"}
   npm publish --access public --tag ${version.includes('-') ? 'next' : 'latest'} ./dist/${file}
 `);
 }

@@ -23,3 +23,16 @@ test.skipIf(process.platform === 'win32')(
     expect([status, stdout.match(/^sent .*/gm)]).toEqual([1, ['sent ./early.tgz --tag next', 'sent ./final.tgz']]);
   },
 );
+
+test.skipIf(process.platform === 'win32')('a new GitHub release gets its files in the call that creates it', () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'lockd-publish-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  writeFileSync(join(cwd, 'lockd.tgz'), '');
+  const [step] = /(?<=run: \|\n) +source=[^]*?\n\n/.exec(workflow) ?? [];
+  const callsIf = (exists: boolean): string => {
+    const gh = `GITHUB_REF_NAME=v1; gh() { if [ "$2" = view ]; then ${exists}; else echo "$*"; fi; }`;
+    return execFileSync('bash', ['-ec', `${gh}\n${step}`], { cwd, encoding: 'utf8' });
+  };
+  expect(callsIf(false)).toMatch(/^release create v1 \.\/lockd\.tgz .*\n$/);
+  expect(callsIf(true)).toBe('release upload v1 --clobber ./lockd.tgz\n');
+});

@@ -56,13 +56,17 @@ jobs:
         with:
           name: archives
       - run: sha256sum --check SHA256SUMS
-      - name: Create the release, unless it exists
+      # A new release gets its files at once, because an immutable release accepts none later.
+      - name: Create the release, or add the files to one that exists
         run: |
           source="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME"
           case "$GITHUB_REF_NAME" in *-*) prerelease=true ;; *) prerelease=false ;; esac
-          gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$prerelease" \
-            --notes "See the [changelog]($source/CHANGELOG.md), and [how to install]($source/docs/start/install.md) the archive."
-      - run: gh release upload "$GITHUB_REF_NAME" --clobber ./*
+          if gh release view "$GITHUB_REF_NAME"; then
+            gh release upload "$GITHUB_REF_NAME" --clobber ./*
+          else
+            gh release create "$GITHUB_REF_NAME" ./* --verify-tag --prerelease="$prerelease" \
+              --notes "See the [changelog]($source/CHANGELOG.md), and [how to install]($source/docs/start/install.md) the archive."
+          fi
 
   # A separate job, so that no test or dependency runs with the right to publish.
   publish:
