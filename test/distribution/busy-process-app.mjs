@@ -55,11 +55,13 @@ const commands = {
         .catch(({ message }) => seen.errors.push(message));
     }, 500);
   },
-  /** Resolves to whether this node was the serving leader in the first part of the stall. */
-  async fill(ms, afterMs) {
+  leads: () => isServing,
+  async fill(ms, afterMs = 0) {
     await sleep(afterMs);
-    const [wasServing] = await Promise.all([sleep(ms / 5).then(() => isServing), backlog(ms, task)]);
-    return wasServing;
+    await backlog(ms, task);
+  },
+  kill() {
+    setImmediate(() => process.kill(process.pid, 'SIGKILL'));
   },
   async lag(behindMs, forMs) {
     const end = AbortSignal.timeout(forMs);

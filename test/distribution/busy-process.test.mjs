@@ -66,6 +66,11 @@ async function threeVoters(context, more, lastEntry) {
   return working(apps, 3);
 }
 
+async function leaderFirst(apps) {
+  const leader = await until('a leader', async () => apps[(await inAll(apps, 'leads')).indexOf(true)], HANG_MS, 200);
+  return [leader, ...apps.filter((app) => app !== leader)];
+}
+
 /** Waits until each application has got another lock, and returns what they have seen. */
 async function afterGrants(apps) {
   const before = await inAll(apps, 'seen');
@@ -92,23 +97,31 @@ describe.concurrent('busy thread pools', () => {
 
   test('three pools that are full for 30 s cost no lock, and each application warns', async (context) => {
     const apps = await threeVoters(context);
-    expect(await inAll(apps, 'fill', 30_000, 0)).toContain(true);
+    await inAll(apps, 'fill', 30_000);
     for (const { warnings } of await expectNoLoss(apps)) expect(warnings).toContain('LOCKD_SLOW_WRITES');
   });
 
-  test.for([200, 1000, 5000])('three pools that fill %i ms apart cost no lock', FULL, async (apartMs, context) => {
-    const apps = await threeVoters(context);
-    const serving = await Promise.all(apps.map((app, at) => app('fill', 30_000, at * apartMs)));
-    // A stalled leader hands over after 0.5 to 1 s. If the next stall begins during that election, nobody can win it.
-    if (apartMs < 5000 && !serving.includes(true)) {
-      await context.annotate('a stall has met the election, so only the recovery is checked');
-      await afterGrants(apps);
-    } else await expectNoLoss(apps);
+  test.for([200, 600, 1000, 5000].flatMap((apartMs) => ['first', 'last'].map((leader) => [apartMs, leader])))(
+    'three pools that fill %i ms apart cost no lock, with the leader %s',
+    FULL,
+    async ([apartMs, leader], context) => {
+      const apps = await leaderFirst(await threeVoters(context));
+      const order = leader === 'first' ? apps : apps.toReversed();
+      await Promise.all(order.map((app, at) => app('fill', 30_000, at * apartMs)));
+      await expectNoLoss(apps);
+    },
+  );
+
+  test("the leader's full pool costs no lock while a voter is down", FULL, async (context) => {
+    const [leader, follower, down] = await leaderFirst(await threeVoters(context));
+    await down('kill');
+    await leader('fill', 30_000);
+    await expectNoLoss([leader, follower]);
   });
 
   test("three full pools cost no lock with onDisconnect: 'release'", FULL, async (context) => {
     const apps = await threeVoters(context, { onDisconnect: 'release' });
-    await inAll(apps, 'fill', 30_000, 0);
+    await inAll(apps, 'fill', 30_000);
     await expectNoLoss(apps);
   });
 
@@ -117,9 +130,9 @@ describe.concurrent('busy thread pools', () => {
     context.onTestFinished(() => release.remove());
     const apps = await threeVoters(context, {}, release.urlOf('lockd/dist/esm/index.js'));
     // If the old instance leads, this makes it step down.
-    await apps[2]('fill', 4000, 0);
+    await apps[2]('fill', 4000);
     await afterGrants(apps);
-    await inAll(apps, 'fill', 30_000, 0);
+    await inAll(apps, 'fill', 30_000);
     await afterGrants(apps);
     await expectNoLoss(apps.slice(0, 2));
   });
@@ -134,7 +147,7 @@ describe.concurrent('busy thread pools', () => {
     });
     const apps = await working(await Promise.all(starts), 5);
     await inAll(apps, 'lag', 700, 15_000);
-    await inAll(apps, 'fill', 30_000, 0);
+    await inAll(apps, 'fill', 30_000);
     await expectNoLoss(apps);
   });
 

@@ -13,7 +13,7 @@ import { LockLoad } from '../support/lock-load.ts';
 describe('real disks that fail (known bugs 40 and 41)', () => {
   test.each([
     ['disk-error', 'a node stops when a sync fails with EIO, and restarts with all acknowledged data'],
-    ['disk-stall', 'a leader whose disk stalls steps down, and grants continue'],
+    ['disk-stall', 'grants continue while the disk of the leader stalls'],
     ['disk-hang', 'a node whose disk hangs reports it, and grants continue'],
     ['disk-full', 'a node with a full disk pauses, and resumes once space is freed'],
   ])(

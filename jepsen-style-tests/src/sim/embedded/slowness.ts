@@ -1,4 +1,4 @@
-/** Scenarios in which the writes of all voters are slow or stalled, as when an application fills its thread pools. */
+/** Scenarios in which the writes of voters are slow or stalled, as when an application fills its thread pools. */
 import { expectThat } from '../world/violation.ts';
 import type { Fleet, Scenario } from './fleet.ts';
 import type { Pod } from './pod.ts';
@@ -37,6 +37,49 @@ export const SLOWNESS_SCENARIOS: Readonly<Record<string, Scenario>> = {
       }),
   },
 
+  'the voters stall one after another': {
+    instances: 3,
+    run: (fleet) =>
+      keepingSessions(fleet, async () => {
+        const apartMs = fleet.chance.pick([200, 600, 1000, 5000]);
+        for (const { volume } of fleet.chance.sample(fleet.pods, 3)) {
+          volume.disk?.holdSyncs();
+          await fleet.pass(apartMs);
+        }
+        await stallAll(fleet);
+      }),
+  },
+
+  'the leader stalls while a voter is down': {
+    instances: 3,
+    async run(fleet) {
+      const leader = leaderOf(fleet);
+      const down = fleet.chance.pick(fleet.pods.filter((pod) => pod !== leader));
+      down.kill();
+      await keepingSessions(fleet, () => stallAll(fleet, [leader], 25_000));
+      fleet.start({ volume: down.volume });
+    },
+  },
+
+  'a voter leaves while the leader stalls': {
+    instances: 3,
+    async run(fleet) {
+      const leader = leaderOf(fleet);
+      const [leaving, staying] = fleet.chance.sample(
+        fleet.pods.filter((pod) => pod !== leader),
+        2,
+      ) as [Pod, Pod];
+      const { disk } = leader.volume;
+      // The cluster shrinks a second after the signal.
+      fleet.world.in(fleet.chance.below(500_000), () => disk?.holdSyncs());
+      await fleet.pass(fleet.chance.below(1000));
+      await fleet.terminate([leaving]);
+      await fleet.expectGrants([staying]);
+      disk?.releaseSyncs();
+      fleet.start();
+    },
+  },
+
   'the voters stall, and a learner dies meanwhile': {
     instances: 4,
     async run(fleet) {
@@ -65,9 +108,10 @@ export const SLOWNESS_SCENARIOS: Readonly<Record<string, Scenario>> = {
       keepingSessions(fleet, async () => {
         const first = await stallLeader(fleet);
         const { world } = fleet;
+        first.thread?.process.arrive(() => first.controller?.service?.driver.transferLeadership(undefined));
         const hasMoved = (): boolean => fleet.pods.some((pod) => pod !== first && pod.leads);
         await world.run(world.nowUs + 2_000_000, hasMoved);
-        expectThat(hasMoved(), 'a leader with a hung disk is replaced');
+        expectThat(hasMoved(), 'a leader with a hung disk can hand over');
         await fleet.pass(fleet.chance.pick([0, fleet.chance.below(150)]));
         // One write gets through in between, and may commit an attach that its client has given up on.
         await stallAll(fleet);
@@ -94,10 +138,10 @@ async function stallLeader(fleet: Fleet): Promise<Pod> {
   return leader;
 }
 
-async function stallAll(fleet: Fleet, pods: readonly Pod[] = fleet.pods): Promise<void> {
+async function stallAll(fleet: Fleet, pods: readonly Pod[] = fleet.pods, atLeastMs = 6000): Promise<void> {
   const disks = pods.map(({ volume }) => volume.disk);
   for (const disk of disks) disk?.holdSyncs();
-  await fleet.pass(fleet.chance.between(6000, 30_000));
+  await fleet.pass(fleet.chance.between(atLeastMs, 30_000));
   for (const disk of disks) disk?.releaseSyncs();
   fleet.world.touch();
 }

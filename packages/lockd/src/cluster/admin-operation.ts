@@ -21,6 +21,7 @@ export interface Cluster {
     | 'instanceOf'
     | 'progressOf'
     | 'isConfigurationConfirmed'
+    | 'isDiskStalled'
     | 'transferLeadership'
     | 'makeSnapshot'
   >;
@@ -85,9 +86,10 @@ export function isReachable(cluster: Cluster, node: NodeId): boolean {
   );
 }
 
-/** Whether the member answers the leader but has stopped storing entries, as when its disk hangs. */
+/** Whether the member runs but has stopped storing entries, as when its disk hangs. It may be the leader. */
 export function isStalled(cluster: Cluster, node: NodeId): boolean {
   const { electionTimeoutMs, clock, driver } = cluster;
+  if (node === cluster.self) return driver.isDiskStalled;
   const progress = driver.progressOf(node);
   return (
     progress !== undefined &&

@@ -20,6 +20,7 @@ class FakeCluster {
   isConfirmed = true;
   holdsBack = false;
   hasPart = true;
+  isDiskStalled = false;
   transferred: (NodeId | undefined)[] = [];
   readonly changes: ConfigurationChange[] = [];
   readonly progress = new Map<NodeId, MemberProgress>();
@@ -342,6 +343,14 @@ describe('admin operations on the leader', () => {
     );
     expect(ask('transfer-leader', { name: 'n2' }).value).toMatchObject({ ok: false, reason: 'not-caught-up' });
     expect(ask('member-remove', { name: 'n3' }).value).toMatchObject({ reason: 'quorum-at-risk', missing: ['n2'] });
+  });
+
+  test("a leader with a stalled disk is listed as stalled, and does not count in a removal's quorum check", () => {
+    cluster.isDiskStalled = true;
+    expect(ask('member-list').value?.['members']).toMatchObject(
+      [true, false, false].map((isStalled) => ({ isStalled })),
+    );
+    expect(ask('member-remove', { name: 'n3' }).value).toMatchObject({ reason: 'quorum-at-risk', missing: ['n1'] });
   });
 });
 

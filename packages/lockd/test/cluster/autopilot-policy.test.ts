@@ -23,6 +23,7 @@ const STATES: Readonly<Record<string, Partial<MemberView>>> = {
   silent: { isHealthy: false, silentMs: 5000 },
   gone: { isHealthy: false, silentMs: 30_000 },
   stalled: { isHealthy: false, stalledMs: 5000 },
+  slow: { stalledMs: 250 },
   filling: { isHealthy: false, diskFullMs: 4999 },
   full: { isHealthy: false, diskFullMs: 5000 },
 };
@@ -67,6 +68,8 @@ describe('embedded instances, with A as the leader', () => {
     ['A B C D', '', 'voters A B C'],
     ['A B C:leaving', '', 'nothing'],
     ['B A C:overdue', '', 'voters A'],
+    ['A:slow B C:overdue', '', 'voters B'],
+    ['A:slow B:overdue C:overdue', '', 'nothing'],
     ['A:overdue B:silent C d', '', 'voters C'],
     ['A:overdue b', '', 'voters b'],
     ['A B C:gone', '', 'nothing'],

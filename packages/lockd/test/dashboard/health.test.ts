@@ -8,6 +8,7 @@ const voters = (count: number): Member[] =>
   Array.from({ length: count }, (_, at) => ({ name: `n${at + 1}`, client: null, role: 'voter' }));
 const HEALTHY = { name: 'n1', role: 'follower', reason: null, leader: 'n2', members: voters(3), peers: ['n2', 'n3'] };
 const VIEW = { name: 'n3', isConnected: true, version: null, lag: null, roundTripMs: null };
+const STALLED = condition('disk-stalled', 'a log write is pending');
 const FULL = { name: 'n3', role: 'follower', reason: 'the disk is full' } as const;
 
 test.each<[string, Partial<DashboardStatus>, string, string]>([
@@ -44,6 +45,13 @@ test.each<[string, Partial<DashboardStatus>, string, string]>([
     { memberViews: [{ ...VIEW, conditions: [condition('disk-full', 'no space')] }] },
     'Degraded',
     'Any further failure',
+  ],
+  ['a leader with a stalled disk', { leader: 'n1', conditions: [STALLED] }, 'Degraded', 'Any further failure'],
+  [
+    'a leader with a stalled disk, and a voter that is down',
+    { leader: 'n1', conditions: [STALLED], peers: ['n2'] },
+    'Refusing locks',
+    'n1 cannot reach n3',
   ],
   ['a member without a list of conditions', { conditions: [], memberViews: [VIEW] }, 'Healthy', 'tolerates'],
   [

@@ -11,8 +11,9 @@ async function stalled(role: 'leader' | 'follower') {
   node.lines.length = 0;
   node.disk.holdSyncs();
   const lock = await nodes.result(client.acquire('payroll'));
-  const stalledMs = () => nodes.node(nodes.leader as string).service.driver.progressOf(name)?.stalledMs;
-  return { nodes, name, lock, stalledMs, ...node };
+  const { driver } = nodes.node(nodes.leader as string).service;
+  const stalledMs = () => (role === 'leader' ? driver.pendingWriteMs : driver.progressOf(name)?.stalledMs);
+  return { nodes, client, name, lock, stalledMs, ...node };
 }
 
 test.each(['leader', 'follower'] as const)(
@@ -29,7 +30,7 @@ test.each(['leader', 'follower'] as const)(
     expect([service.whyNotReady(), service.whyNotLive()]).toEqual([expect.stringMatching(/^disk stalled/), undefined]);
     expect(service.metrics()).toMatch(/^lockd_raft_is_serving 0$[^]*^lockd_log_write_pending_seconds 10\b/m);
     expect(lines.filter((line) => line.includes('the disk is stalled'))).toHaveLength(1);
-    expect(lines.join('').includes('a disk write on this node is overdue')).toBe(role === 'leader');
+    expect(service.status().role).toBe(role);
     expect(stalledMs()).toBeGreaterThan(8000);
     expect(lock.held).toBe(true);
 
@@ -41,6 +42,18 @@ test.each(['leader', 'follower'] as const)(
     expect(stalledMs()).toBe(0);
   },
 );
+
+test('a leader with a hung disk grants locks for two minutes, and then hands over', { tags: 'thorough' }, async () => {
+  const { nodes, client, name, lines, lock } = await stalled('leader');
+  await nodes.pass(115_000);
+  expect(await nodes.hopsOf(client.acquire('late'))).toBe(4);
+  expect(nodes.leader).toBe(name);
+  await nodes.pass(6000);
+  expect(nodes.leader).not.toBe(name);
+  expect(lines.join('')).toContain('a disk write on this node is overdue');
+  await nodes.pass(20_000);
+  expect(lock.held).toBe(true);
+});
 
 test('a node with a hung disk does not start an election until its pending write finishes', async () => {
   const { nodes, name, service, disk, lines } = await stalled('follower');

@@ -210,22 +210,6 @@ describe('a stalled event loop', () => {
 });
 
 describe('disk faults', () => {
-  test('a leader whose disk stalls steps down, and another node is elected', async () => {
-    const cluster = new Cluster();
-    const leader = await cluster.startAll();
-    await cluster.clock.advance(300);
-    cluster.diskOf(leader).holdSyncs();
-    propose(leader, 'a');
-    await cluster.clock.advance(600);
-    expect(leader.driver.status().role).not.toBe('leader');
-    const next = await cluster.leader();
-    expect(next).not.toBe(leader);
-    cluster.diskOf(leader).releaseSyncs();
-    propose(next, 'b');
-    await cluster.clock.advance(500);
-    expect(new Set(cluster.nodes.map(({ machine }) => machine.texts.join())).size).toBe(1);
-  });
-
   test('a node that is low on disk space keeps updating the amount of free space in its status message', async () => {
     const { clock, disk, node } = await alone({ minFreeBytes: 128 * 2 ** 20 });
     for (const mib of [79, 3]) {
