@@ -1,4 +1,5 @@
 import type { ConnectOptions } from '@lockd/client';
+import type { ServerMessage } from '@lockd/client/protocol';
 import { describe, expect, test, vi } from 'vitest';
 import { ScriptedCluster } from '../support/scripted-cluster.ts';
 import { connected, connecting, outcome, soon } from '../support/setup.ts';
@@ -95,6 +96,23 @@ describe('while the leader waits for a log write', () => {
   });
 });
 
+test('after an attach, a renewal counts only once every lock has been checked (guarantee 6)', async () => {
+  const { world, cluster, client, lock } = await holding();
+  await soon(world, Promise.all(Array.from({ length: 100 }, (_, at) => client.acquire(`lock ${at}`))));
+  await world.advance(4000);
+  const before = lock.remaining;
+  const withheld: ServerMessage[] = [];
+  // Only the first of the two queries is answered.
+  cluster.loses = (message) =>
+    message[0] === 'requests' && cluster.sent('ask').length > 1 && withheld.push(message) > 0;
+  cluster.breakConnections();
+  await world.advance(500);
+  expect(lock.remaining).toBe(before - 500);
+  cluster.session.connection!.push(...withheld);
+  await world.settle();
+  expect(lock.remaining).toBeGreaterThan(before);
+});
+
 describe('an operation that was really lost', () => {
   test('is sent again after the silence timeout, on the same connection', async () => {
     const { world, cluster, client } = await holding();
@@ -147,6 +165,37 @@ describe('while an attach waits for a log write', () => {
       expect((await soon(world, client.acquire('b'))).held).toBe(true);
     },
   );
+
+  test('a `maxHold` does not count from a renewal on the former connection, which may follow the grant', async () => {
+    const { world, cluster, client } = await holding({ sessionTtl: '5m' });
+    const free = cluster.occupy('a');
+    const acquiring = outcome(client.acquire('a', { maxHold: '60s', wait: '5m' }));
+    await world.settle();
+    cluster.stallWrites();
+    cluster.elect('fake://n2');
+    cluster.intercept = (_connection, [type]) => type === 'inspect';
+    await world.advance(20_000);
+    cluster.acknowledgesRenewals = false;
+    cluster.resumeWrites();
+    await world.settle();
+    free();
+    await world.settle();
+    expect(acquiring.value?.remaining).toBe(60_000 * 0.98 - 100 - 20_000);
+  });
+
+  test('the former connection still answers the check of the locks that followed its own attach', async () => {
+    const { world, cluster, lock } = await holding();
+    cluster.loses = ([type]) => type === 'requests';
+    cluster.breakConnections();
+    await world.advance(500);
+    const former = cluster.session.connection!;
+    cluster.stallWrites();
+    cluster.elect('fake://n2');
+    await world.advance(1000);
+    former.push(['requests', lock.session, [[lock.handle, 'granted', lock.token, null]]]);
+    await world.advance(30_000);
+    expect(lock.held).toBe(true);
+  });
 
   /** The first attach of the move is committed after the client has given up on it, and the stall goes on. */
   async function superseded() {

@@ -1,5 +1,6 @@
 import type { LogIndex } from '@lockd/raft';
-import { expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { GatewayFixture } from '../support/gateway-fixture.ts';
 
 test('a session renewal that is forwarded to a new leader is acknowledged once that leader has applied its first entry', () => {
@@ -51,22 +52,122 @@ test.each([
   },
 );
 
-test.each([
-  { stalled: ['n2'], hasAttach: true, acknowledgements: 1 },
-  { stalled: ['n2'], hasAttach: false, acknowledgements: 0 },
-  { stalled: ['n2', 'n3'], hasAttach: false, acknowledgements: 1 },
-])(
-  'a stalled follower renews a session whose last attach it lacks only if no quorum writes (%j)',
-  ({ stalled, hasAttach, acknowledgements }) => {
-    const fixture = new GatewayFixture(['n1', 'n2', 'n3']);
-    const client = fixture.connect('n2');
-    client.send(['open', 1, 'secret', 15_000, 0, null]);
+describe('a follower that lags', () => {
+  function open(fixture: GatewayFixture, node: string) {
+    const connection = fixture.connect(node);
+    connection.send(['open', 1, `secret of ${node}`, 15_000, 0, null]);
     fixture.turn();
-    const session = client.all('opened')[0]?.[2] as number;
-    const matchIndex = (hasAttach ? session : session - 1) as LogIndex;
-    for (const name of stalled) fixture.progress.set(name, { matchIndex, stalledMs: 3000 });
-    client.send(['renew', session, 1]);
+    const session = connection.all('opened')[0]?.[2] as number;
+    let seq = 0;
+    const operate = (type: string, ...fields: unknown[]): void => {
+      connection.send([type, session, ++seq, 0, ...fields]);
+      fixture.turn();
+    };
+    return { connection, session, operate };
+  }
+
+  /** A client at n2 holds `a`, and waits for the rival's `b`. Then n2 stops applying the log. */
+  function lagging() {
+    const fixture = new GatewayFixture();
+    const [client, rival] = [open(fixture, 'n2'), open(fixture, 'n1')];
+    rival.operate('acquire', 'b', 0);
+    client.operate('acquire', 'a', 0);
+    client.operate('acquire', 'b', 60_000);
+    const follower = fixture.node('n2');
+    follower.lastIndex = fixture.lastIndex;
+    const { received } = client.connection;
+    received.length = 0;
+    let stamp = 0;
+    return {
+      fixture,
+      follower,
+      rival,
+      received,
+      renew(): void {
+        client.connection.send(['renew', client.session, ++stamp]);
+        fixture.turn();
+      },
+      applyUpTo(index = Number.POSITIVE_INFINITY): void {
+        follower.lastIndex = index;
+        fixture.turn();
+      },
+      types: () => received.map(([type]) => type),
+    };
+  }
+
+  const NOTICES = [
+    ['ended', 'acquire', 'a', 60_000, null, { steal: true }],
+    ['wanted', 'acquire', 'a', 60_000, null, { steal: true, stealAfterMs: 30_000 }],
+    ['granted', 'release', 1],
+  ] as const;
+
+  test('acknowledges the renewals of a session that has missed no notice', () => {
+    const { rival, renew, types } = lagging();
+    rival.operate('acquire', 'other', 0);
+    renew();
+    expect(types()).toEqual(['renewed']);
+  });
+
+  test.for(NOTICES)(
+    'sends the notice %s before the acknowledgement of a later renewal (guarantee 6)',
+    ([notice, ...operation]) => {
+      const { rival, renew, applyUpTo, types } = lagging();
+      rival.operate(...(operation as [string]));
+      renew();
+      expect(types()).toEqual([]);
+      applyUpTo();
+      expect(types()).toEqual([notice, 'renewed']);
+    },
+  );
+
+  test('does so also for a notice from before the election of the leader', () => {
+    const { fixture, rival, renew, applyUpTo, types } = lagging();
+    rival.operate('release', 1);
+    fixture.start('n1');
+    fixture.elect('n1');
+    renew();
+    expect(types()).not.toContain('renewed');
+    applyUpTo();
+    expect(types().slice(-2)).toEqual(['granted', 'renewed']);
+  });
+
+  test('acknowledges a renewal although it has not caught up with later notices', () => {
+    const { fixture, rival, renew, applyUpTo, received } = lagging();
+    rival.operate('release', 1);
+    const first = fixture.lastIndex;
+    renew();
+    rival.operate('acquire', 'a', 0, null, { steal: true });
+    renew();
+    applyUpTo(first);
+    expect(received.filter(([type]) => type === 'renewed').map(([, , stamp]) => stamp)).toEqual([1]);
+  });
+
+  test('drops the acknowledgement if a snapshot has replaced the notice', () => {
+    const { fixture, follower, rival, renew, applyUpTo, types } = lagging();
+    rival.operate('acquire', 'a', 0, null, { steal: true });
+    renew();
+    fixture.applyTo(follower.table, SILENT_SINK);
+    follower.requests.sessions.stateReplaced();
+    applyUpTo();
+    expect(types()).toEqual(['reattach']);
+  });
+
+  test('of version 0.8 gets the acknowledgement only once it has stored the notice', () => {
+    const { fixture, follower, rival, renew, applyUpTo, types } = lagging();
+    for (const { requests } of fixture.nodes.values()) {
+      const onPayload = requests.onPayload.bind(requests);
+      vi.spyOn(requests, 'onPayload').mockImplementation((from, payload) =>
+        onPayload(from, 'renewals' in payload ? { type: payload.type, renewals: payload.renewals } : payload),
+      );
+    }
+    fixture.progress.set('n2', { matchIndex: follower.lastIndex as LogIndex });
+    renew();
+    rival.operate('release', 1);
+    renew();
+    applyUpTo();
+    expect(types()).toEqual(['renewed', 'granted']);
+    fixture.progress.set('n2', { matchIndex: fixture.lastIndex as LogIndex });
     fixture.turn();
-    expect(client.all('renewed')).toHaveLength(acknowledgements);
-  },
-);
+    expect(types()).toEqual(['renewed', 'granted', 'renewed']);
+  });
+});

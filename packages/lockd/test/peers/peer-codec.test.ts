@@ -123,7 +123,9 @@ describe('frames between nodes', () => {
       { type: 'forward', batch: 3, start: 0, ends: Uint32Array.of(2, 5), bytes: Uint8Array.of(1, 2, 1, 3, 4) },
       { type: 'forward-refused', batch: 3, reason: 'not-leader' },
       { type: 'renew', renewals: [5, 1, 6, 2] },
+      { type: 'renew', renewals: [5, 1], awaitsNotices: true },
       { type: 'renewed', renewals: [] },
+      { type: 'renewed', renewals: [5, 1, 6, 2], noticeIndexes: [2 ** 51, 6] },
       { type: 'read-index', id: 1 },
       { type: 'read-answer', id: 1, index: 7 },
       { type: 'read-answer', id: 2, index: undefined },
@@ -204,6 +206,7 @@ describe('malformed frames', () => {
     ['entry offsets that are not a multiple of four bytes', [run(5, Uint8Array.of(1, 0, 0), Uint8Array.of(1))]],
     ['entry data that is a string', [run(5, offsets(1), 'x')]],
     ['renewals that are not pairs', [[ITEM.renew, [1, 2, 3]]]],
+    ['acknowledgements without an index each', [[ITEM.renewed, [1, 2, 3, 4], [1]]]],
   ])('decoding a peer frame throws MalformedFrame for invalid input (%s)', (_what, frame) => {
     expect(() => unpackFrame(pack.pack(frame), FROM, TO)).toThrow(MalformedFrame);
   });

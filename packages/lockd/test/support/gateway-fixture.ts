@@ -85,6 +85,8 @@ export class FixtureNode {
   #held: (() => void)[] | undefined;
   /** The node's log output. */
   readonly lines: string[] = [];
+  /** The node applies no entry beyond this index. */
+  lastIndex = Number.POSITIVE_INFINITY;
 
   constructor(fixture: GatewayFixture, name: NodeId) {
     this.#fixture = fixture;
@@ -105,7 +107,6 @@ export class FixtureNode {
       status: () => this.status(),
       condition: () => fixture.condition,
       progressOf: (member: NodeId) => fixture.progress.get(member) as MemberProgress | undefined,
-      pendingWriteMs: 0,
       clusterId: () => (fixture.isFounded ? fixture.clusterId : undefined),
       succession: () => (fixture.isFounded ? fixture.succession : undefined),
     };
@@ -233,7 +234,7 @@ export class FixtureNode {
     // Propose the commands from such messages here.
     this.requests.propose();
     this.#sink.onApply(0, 0);
-    this.#fixture.applyTo(this.table, this.#sink);
+    this.#fixture.applyTo(this.table, this.#sink, this.lastIndex);
     if (this.#fixture.leader === this.#name) this.requests.onReadsConfirmed(this.#fixture.round as ReadRound);
     this.requests.answer();
     this.gateway.flush();
@@ -264,7 +265,7 @@ export class GatewayFixture {
   /** Each member's memory budget for the lock table, in bytes. A change takes effect with the node's next `follow`. */
   readonly budgets = new Map<string, number>();
   /** What the leader knows about the logs of other members. */
-  readonly progress = new Map<string, Pick<MemberProgress, 'matchIndex' | 'stalledMs'>>();
+  readonly progress = new Map<string, Pick<MemberProgress, 'matchIndex'>>();
   nextRandom = 1;
   /** The number of the heartbeat round that confirms linearizable reads. */
   round = 1;
@@ -375,9 +376,9 @@ export class GatewayFixture {
   }
 
   /** Applies the entries that the table has not applied yet. */
-  applyTo(table: LockTable, sink: TableSink): void {
+  applyTo(table: LockTable, sink: TableSink, lastIndex = this.lastIndex): void {
     if (table.index < this.beforeFirst) table.skip(this.beforeFirst, 0);
-    while (table.index < this.lastIndex) {
+    while (table.index < Math.min(lastIndex, this.lastIndex)) {
       const { bytes, term } = this.log[table.index - this.beforeFirst] as (typeof this.log)[number];
       table.applyEntry(bytes, table.index + 1, term, sink);
     }

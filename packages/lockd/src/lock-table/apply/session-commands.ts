@@ -124,7 +124,7 @@ export function beginEnding(state: TableState, command: CommandOf<'beginEnding'>
   state.touchSession(session);
   session.ending = command[COMMAND.beginEnding.metadata];
   state.footprint.bytes += endingBytes(session.ending);
-  state.sink.sessionEnding?.(session.id);
+  state.notify(session).sessionEnding?.(session.id);
   revisit(state, session);
 }
 
@@ -267,7 +267,7 @@ function repeatAnswer(state: TableState, session: Session, seq: number): void {
       state.sink.refused(session.id, seq, answer.code, answer.message, answer.detail);
       return;
     case 'ended':
-      state.sink.ended(session.id, seq, answer.reason);
+      state.notify(session).ended(session.id, seq, answer.reason);
       return;
     default:
   }

@@ -30,6 +30,11 @@ export class Session {
    * ignored.
    */
   attachment: number;
+  /**
+   * No later entry has granted, ended or asked for a request of this session. It is not replicated: after a restore, it
+   * is the index of the snapshot.
+   */
+  noticeIndex: number;
   /** The connection is known to be closed. The session's waiters are skipped, but keep their places. */
   isDetached = false;
   /** Whether the session has ended. It gets no more grants, and its requests are removed incrementally. */
@@ -70,6 +75,7 @@ export class Session {
     this.flags = flags;
     this.metadata = metadata;
     this.attachment = attachment;
+    this.noticeIndex = id;
     this.answers = new AnswerWindow(footprint);
     this.requests = new RequestMap(footprint);
   }

@@ -391,6 +391,12 @@ export class TableState {
     if (this.copyOnWrite?.wantsNonce(endedAt) === true) this.copyOnWrite.save(nonceRecord(forgottenNonce, endedAt));
   }
 
+  /** Returns the sink for a notice that the session's client must get before its next renewal is acknowledged. */
+  notify(session: Session): TableSink {
+    session.noticeIndex = this.index;
+    return this.sink;
+  }
+
   /**
    * Answers that the operation succeeded, without a value. Call `touchSession` before this method, `done` and `refuse`.
    */
