@@ -64,6 +64,7 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'session ended: expired',
     'cancel overtook its acquire',
     'late open: error',
+    'acquireAll robbed behind a follower',
     'stream held by a cut',
     'segment sent again',
     'connection refused',

@@ -8,7 +8,8 @@ import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
 import { ClientFaults } from './client-faults.ts';
 import { Copies } from './copies.ts';
 import type { CrowdClient } from './crowd-client.ts';
-import { COPIES, CORRECTION_PPM } from './profile.ts';
+import type { FollowerClients } from './follower-clients.ts';
+import { COPIES, CORRECTION_PPM, LONG_STALLS } from './profile.ts';
 import type { NemesisContext, ServiceNode } from './service-node.ts';
 import type { SimClient } from './sim-client.ts';
 import { StreamCuts } from './stream-cuts.ts';
@@ -64,6 +65,7 @@ export const SERVICE_FAULTS: readonly string[] = [
   COPIES,
   CLOCKS_CORRECTED,
   LEADER_LIMITED,
+  ...Object.values(LONG_STALLS),
 ];
 
 /** How clocks are corrected: not at all, slowed down, or sped up. */
@@ -78,6 +80,7 @@ export class ServiceNemesis {
   readonly #nodes: readonly ServiceNode[];
   readonly #clients: readonly SimClient[];
   readonly #crowd: CrowdClient;
+  readonly #atFollowers: FollowerClients;
   readonly #cluster: ClusterFaults<ServiceNode>;
   readonly #injector: FaultInjector;
   readonly #members: MemberFaults<ServiceNode>;
@@ -90,12 +93,14 @@ export class ServiceNemesis {
     nodes: readonly ServiceNode[],
     clients: readonly SimClient[],
     crowd: CrowdClient,
+    atFollowers: FollowerClients,
     drawing: FaultDrawing,
   ) {
     this.#context = context;
     this.#nodes = nodes;
     this.#clients = clients;
     this.#crowd = crowd;
+    this.#atFollowers = atFollowers;
     const cluster = new ClusterFaults(context, nodes, context.profile, SERVICE_FAULTS, drawing, {
       replaced: () => undefined,
       added: giveAddress,
@@ -239,6 +244,13 @@ export class ServiceNemesis {
         this.#injector.struck(drawn);
         this.#crowd.start();
         return;
+      case LONG_STALLS.follower:
+      case LONG_STALLS.lag: {
+        const follower = chance.pick(this.#members.others(leader));
+        const disturb = (): void => this.#disturbFollower(follower, drawn);
+        this.#atFollowers.play({ follower: follower.id, chance, disturb });
+        return;
+      }
       case 'client suspended':
         if (client.suspend(chance.between(200_000, 2 * beyondTtlUs))) this.#injector.struck(drawn);
         return;
@@ -300,6 +312,13 @@ export class ServiceNemesis {
       case 'disk stalled':
         this.#members.stallDisk(chance.oneIn(2) ? leader : node, chance.between(50_000, 3 * SECOND_US));
         break;
+      case LONG_STALLS.leader: {
+        const stalledUs = 2 * beyondTtlUs;
+        this.#members.stallDisk(leader, stalledUs);
+        // It has applied entries by then that its disk lacks.
+        if (chance.oneIn(2)) this.#injector.later(stalledUs - 1, () => this.#members.crash(leader, true, lastsUs));
+        break;
+      }
       case 'all disks stalled':
         for (const each of this.#nodes) this.#members.stallDisk(each, chance.between(SECOND_US, beyondTtlUs));
         break;
@@ -340,6 +359,16 @@ export class ServiceNemesis {
       default:
         this.#clientFaults.inject(fault, client, leader, lastsUs, beyondTtlUs, chance);
     }
+  }
+
+  #disturbFollower(follower: ServiceNode, drawn: Drawn): void {
+    if (this.#injector.isOver) return;
+    this.#injector.struck(drawn);
+    const { ttlMs, syncMaxUs } = this.#context.profile;
+    const lastsUs = 3000 * ttlMs;
+    const slowestSyncUs = drawn.chance.between(300_000, 1_800_000);
+    if (drawn.fault === LONG_STALLS.follower) this.#members.stallDisk(follower, lastsUs);
+    else this.#injector.raise(follower, 'diskFactor', Math.floor(slowestSyncUs / syncMaxUs), lastsUs);
   }
 
   /**

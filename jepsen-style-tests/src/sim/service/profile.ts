@@ -6,6 +6,13 @@ import { SMALL_BOUNDS } from './small-bounds.ts';
 /** The name of the fault that starts copies of running nodes' data directories (copies.ts). */
 export const COPIES = 'copies of running directories';
 
+/** The names of the faults in which one node's writes stall or lag for longer than a session's TTL. */
+export const LONG_STALLS = {
+  follower: 'follower stalled behind quiet clients',
+  lag: 'follower lagging behind quiet clients',
+  leader: 'disk of the leader stalled beyond the TTL',
+} as const;
+
 /**
  * The maximum rate at which a time service slews a clock: a twelfth, as in chrony, which most Linux distributions use.
  */
@@ -57,6 +64,7 @@ export function drawServiceProfile(
   const bounds = chance.split('bounds');
   // Swarm testing: runs that omit some kinds of faults find other bugs than runs with all of them.
   const share = chance.pick([250, 500, 750, 1000]);
+  const longStalls: readonly string[] = Object.values(LONG_STALLS);
   return {
     nodes: nodes ?? chance.pick([3, 3, 3, 3, 3, 4, 5, 5, 7]),
     spares: chance.pick([0, 0, 1]),
@@ -77,9 +85,10 @@ export function drawServiceProfile(
     faultEveryUs: hasFewFaults ? 15_000_000 : chance.pick([500_000, 1_000_000, 2_000_000, 4_000_000]),
     ambushPerMille: hasFewFaults ? 0 : chance.pick([0, 30, 100]),
     faults: new Set([
-      ...faultNames.filter((name) => name !== COPIES && chance.perMille(share)),
-      // This fault is chosen with a separate random stream, so that it does not affect the seed's other choices.
+      ...faultNames.filter((name) => name !== COPIES && !longStalls.includes(name) && chance.perMille(share)),
+      // These faults are chosen with separate random streams, so that they do not affect the seed's other choices.
       ...(chance.split(COPIES).oneIn(4) ? [COPIES] : []),
+      ...(chance.split('long stalls').oneIn(3) ? longStalls : []),
     ]),
     clients: chance.between(3, 5),
     lanesPerClient: chance.between(2, 3),

@@ -17,6 +17,7 @@ import { Violation } from '../world/violation.ts';
 import { Beliefs } from './beliefs.ts';
 import { BoundClient } from './bound-client.ts';
 import { CrowdClient } from './crowd-client.ts';
+import { FollowerClients } from './follower-clients.ts';
 import { LogTrace } from './log-trace.ts';
 import { KeyedClaims } from './mixed/keyed-claims.ts';
 import { LatchBook } from './mixed/latch-book.ts';
@@ -78,6 +79,7 @@ class ServiceSimulation implements Run {
   readonly #clients: readonly SimClient[];
   readonly #raw: RawClient;
   readonly #crowd: CrowdClient;
+  readonly #atFollowers: FollowerClients;
   readonly #bound: readonly BoundClient[];
   readonly #nemesis: ServiceNemesis;
   /**
@@ -156,18 +158,21 @@ class ServiceSimulation implements Run {
           latches,
           keyedClaims,
           level: () => this.#truth.table.level,
+          truth: this.#truth,
           onReceived: (client) => this.#beliefs.received(client),
         }),
     );
     const lone = { seed, world, counters, internet, ttlMs: profile.ttlMs };
     this.#raw = new RawClient('r1', { ...lone, nodes: all });
     this.#crowd = new CrowdClient('m1', { ...lone, nodes: all, truth: this.#truth });
+    this.#atFollowers = new FollowerClients('f1', { ...lone, nodes: all, truth: this.#truth });
     this.#bound = ['b1', 'b2'].map((host) => new BoundClient(host, { ...lone, endpoints }));
     this.#nemesis = new ServiceNemesis(
       { world, trace, counters, checker, internet, profile },
       this.#nodes,
       this.#clients,
       this.#crowd,
+      this.#atFollowers,
       { chance: Chance.of(seed, 'service faults'), ambushChance: Chance.of(seed, 'service ambushes'), limits },
     );
     checker.founded();
@@ -247,6 +252,7 @@ class ServiceSimulation implements Run {
     for (const client of left) client.finish();
     this.#raw.finish();
     this.#crowd.finish();
+    this.#atFollowers.finish();
     for (const client of this.#bound) client.finish();
     const boundMs = serveMs + LONGEST_WAIT_MS + 2 * ttlMs;
     const areDone = (): boolean => left.every((client) => client.isDone);

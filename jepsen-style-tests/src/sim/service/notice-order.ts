@@ -1,0 +1,99 @@
+import { type ClientMessage, REPLY, REQUEST, type ServerMessage, TYPE } from '@lockd/client/protocol';
+import type { World } from '@lockd/raft/testing';
+import type { MessageObserver } from '../../workload/transport-tap.ts';
+import { Violation } from '../world/violation.ts';
+import type { Truth } from './truth.ts';
+
+interface SessionView {
+  /** What the client was last told about each request, by handle. */
+  readonly states: Map<number, 'waiting' | 'granted'>;
+  /** The same from before the last attach. The client still relies on those about which it asks. */
+  readonly earlier: Map<number, 'waiting' | 'granted'>;
+  /** For each unacknowledged renewal, by stamp: the committed index when it was sent. */
+  readonly renewals: Map<number, { readonly index: number; readonly isAttached: boolean }>;
+}
+
+/**
+ * Checks the messages of one client: the acknowledgement of a renewal must follow every grant and loss that was
+ * committed before the renewal was sent.
+ */
+export class NoticeOrder implements MessageObserver {
+  readonly #host: string;
+  readonly #world: World;
+  readonly #truth: Pick<Truth, 'index' | 'request'>;
+  readonly #sessions = new Map<number, SessionView>();
+
+  constructor(host: string, world: World, truth: Pick<Truth, 'index' | 'request'>) {
+    this.#host = host;
+    this.#world = world;
+    this.#truth = truth;
+  }
+
+  sent(message: ClientMessage): void {
+    if (message[TYPE] === 'renew') {
+      const renewal = { index: this.#truth.index, isAttached: message[REQUEST.renew.isWaiting] !== true };
+      this.#viewOf(message[REQUEST.renew.session]).renewals.set(message[REQUEST.renew.stamp], renewal);
+    } else if (message[TYPE] === 'ask') {
+      const { states, earlier } = this.#viewOf(message[REQUEST.ask.session]);
+      for (const handle of message[REQUEST.ask.handles]) {
+        const state = states.get(handle) ?? earlier.get(handle);
+        if (state !== undefined) states.set(handle, state);
+      }
+    }
+  }
+
+  received(message: ServerMessage): void {
+    switch (message[TYPE]) {
+      case 'waiting':
+      case 'granted':
+        this.#viewOf(message[REPLY.granted.session]).states.set(message[REPLY.granted.handle], message[TYPE]);
+        return;
+      case 'ended':
+        this.#viewOf(message[REPLY.ended.session]).states.delete(message[REPLY.ended.handle]);
+        return;
+      case 'attached': {
+        const { states, earlier } = this.#viewOf(message[REPLY.attached.session]);
+        for (const [handle, state] of states) earlier.set(handle, state);
+        states.clear();
+        return;
+      }
+      case 'requests': {
+        const { states } = this.#viewOf(message[REPLY.requests.session]);
+        for (const [handle, state] of message[REPLY.requests.states]) {
+          if (state === 'ended') states.delete(handle);
+          else states.set(handle, state);
+        }
+        return;
+      }
+      case 'renewed':
+        this.#check(message[REPLY.renewed.session], message[REPLY.renewed.stamp]);
+        return;
+      default:
+    }
+  }
+
+  #check(session: number, stamp: number): void {
+    const { states, renewals } = this.#viewOf(session);
+    const { index = 0, isAttached = false } = renewals.get(stamp) ?? {};
+    renewals.delete(stamp);
+    const isBefore = (at: number): boolean => at > 0 && at <= index;
+    for (const [handle, state] of states) {
+      const request = this.#truth.request(session, handle);
+      if (request === undefined || request.isCancelled) continue;
+      const fail = (check: string, what: string): void => {
+        const details = `${this.#host} has its session ${session} renewed, but does not know that ${what} ${request.names.join(', ')}`;
+        this.#world.fail(new Violation(check, details));
+      };
+      // Grants go only to the connection on which the session is attached.
+      if (state === 'waiting' && isAttached && isBefore(request.grantedAt))
+        fail('a waiter learns of its grant', 'it was granted');
+      else if (state === 'granted' && isBefore(request.endedAt)) fail('a holder learns of its loss', 'it has lost');
+    }
+  }
+
+  #viewOf(session: number): SessionView {
+    const view = this.#sessions.get(session) ?? { states: new Map(), earlier: new Map(), renewals: new Map() };
+    this.#sessions.set(session, view);
+    return view;
+  }
+}
