@@ -4,6 +4,7 @@ import { createScratch } from '../src/processes/scratch.ts';
 import { runAgainst } from '../src/scenarios/against.ts';
 import { countErrors } from '../src/scenarios/measure.ts';
 import type { Row } from '../src/scenarios/paired.ts';
+import type { W3Cell } from '../src/scenarios/w3-leader-kill.ts';
 import { runWithLock } from '../src/scenarios/with-lock.ts';
 
 /**
@@ -43,7 +44,10 @@ test('the with-lock benchmark acquires and releases locks without errors on stan
   ]);
 }, 600_000);
 
-test('the benchmark option --against measures acquire() and withLock() in both of the compared builds', async () => {
-  const { data } = await runAgainst(contextOfTest(), ROOT, { ...BRIEF, nodes: 1 });
+test('the benchmark option --against measures throughput, quiet calls and failover in both builds', async () => {
+  const { data } = await runAgainst(contextOfTest(), ROOT, { ...BRIEF, nodes: 3 });
+  const { quiet, gaps } = data as { quiet: Row[]; gaps: W3Cell[] };
   expect(working(data)).toHaveLength(4);
+  expect(working({ rows: quiet })).toHaveLength(2);
+  expect(gaps.map(({ gapsMs }) => gapsMs.length)).toEqual([2, 2]);
 }, 600_000);

@@ -30,6 +30,8 @@ export interface PairedOptions extends Timing {
   readonly workers: readonly number[];
 }
 
+export const QUIET_CALLS_PER_SECOND = 20;
+
 /** The unmeasured load before the first round lasts this many times `warmUpMs`. */
 const RAMP_UP_FACTOR = 4;
 
@@ -67,6 +69,7 @@ export async function measureInTurns(
   context: Context,
   contenders: readonly Contender[],
   { workers: loads, repeats, warmUpMs, measureMs }: PairedOptions,
+  pace: { readonly intervalMs?: number } = {},
 ): Promise<readonly Row[]> {
   for (const { name, load } of contenders) {
     context.log(`warming up ${name} …`);
@@ -83,7 +86,7 @@ export async function measureInTurns(
     // The order alternates, so that drift in the machine's speed favors no contender.
     for (const [{ system, load }, { name, workers, samples }] of round % 2 === 1 ? cells : cells.toReversed()) {
       const prefix = freshPrefix('paired');
-      const sample = await measure(system, load, { type: 'cycles', prefix, workers, warmUpMs, measureMs });
+      const sample = await measure(system, load, { type: 'cycles', prefix, workers, warmUpMs, measureMs, ...pace });
       const figure = `${formatCount(sample.cyclesPerSecond)} cycles/s${errorText(sample.errors)}`;
       context.log(`${round}/${repeats} ${name}, workers ${workers}: ${figure}`);
       samples.push(sample);
@@ -96,14 +99,14 @@ export async function measureInTurns(
  * Returns, for each round, the row's `speed` divided by its baseline's. Returns an empty array if the row is itself a
  * baseline, or if its baseline was not measured.
  */
-export function pairedRatios(row: Row, rows: readonly Row[], speed: (sample: Sample) => number): readonly number[] {
+function pairedRatios(row: Row, rows: readonly Row[], speed: (sample: Sample) => number): readonly number[] {
   const baseline = rows.find(({ name, workers }) => name === row.baseline && workers === row.workers);
   if (baseline === undefined || baseline === row) return [];
   return row.samples.map((sample, round) => speed(sample) / speed(baseline.samples[round] as Sample));
 }
 
 /** Formats speed ratios as two table cells: their median and their range. */
-export function ratioCells(ratios: readonly number[]): readonly [string, string] {
+function ratioCells(ratios: readonly number[]): readonly [string, string] {
   if (ratios.length === 0) return ['', ''];
   const range = `${formatNumber(Math.min(...ratios))} to ${formatNumber(Math.max(...ratios))}`;
   return [formatRatio(median(ratios)), range];
@@ -131,5 +134,21 @@ export function throughputTable(title: string, baseline: string, rows: readonly 
     notes: [
       `One client process and a closed loop. Medians of ${timing.repeats} rounds of ${timing.measureMs / 1000} s, in which the calls take turns. A ratio is the median of the ratios within each round, and the range shows the smallest and the largest. CPU time is per cycle, and that of all servers together.`,
     ],
+  };
+}
+
+/** Builds the table of calls at a low rate. `baseline` is the heading of the column with the speed ratios. */
+export function quietTable(title: string, baseline: string, rows: readonly Row[], method: string): Table {
+  return {
+    title: `${QUIET_CALLS_PER_SECOND} calls a second, ${title}`,
+    columns: ['call', 'p50 ms', baseline, 'range', 'p99 ms', 'errors'],
+    rows: rows.map((row) => [
+      row.name,
+      formatMillis(medianOf(row.samples, (sample) => sample.acquire.p50)),
+      ...ratioCells(pairedRatios(row, rows, (sample) => 1 / sample.acquire.p50)),
+      formatMillis(medianOf(row.samples, (sample) => sample.acquire.p99)),
+      formatCount(countErrors(row.samples)),
+    ]),
+    notes: [`${method} Speed is the inverse of p50.`],
   };
 }

@@ -1,23 +1,23 @@
 /** Compares lockd's `withLock` with `redlock.using`, through the packages that applications install. */
 import type { DriverSpec } from '../drivers/driver.ts';
 import type { LoadGenerator } from '../load/load-generator.ts';
-import { formatCount, formatMillis } from '../report/format.ts';
+import { formatMillis } from '../report/format.ts';
 import type { Findings, Table } from '../report/report.ts';
 import { embedCluster, embedOnThisMachine } from '../systems/embedded-system.ts';
 import { lockdSystem } from '../systems/lockd-system.ts';
 import { redlockSystem } from '../systems/redis-system.ts';
 import type { LockSystem, RunningSystem } from '../systems/system.ts';
 import { type Context, freshPrefix, isLeftOut } from './context.ts';
-import { countErrors, measure, medianOf } from './measure.ts';
+import { measure } from './measure.ts';
 import {
   type Cleanups,
   type Contender,
   connectLoad,
   measureInTurns,
   type PairedOptions,
-  pairedRatios,
+  QUIET_CALLS_PER_SECOND,
+  quietTable,
   type Row,
-  ratioCells,
   throughputTable,
   withCleanups,
 } from './paired.ts';
@@ -66,8 +66,6 @@ function baselineOf(name: string): string {
   return Object.values(BASELINES).includes(name) ? name : (BASELINES[name] ?? BASELINE);
 }
 
-const QUIET_CALLS_PER_SECOND = 20;
-
 export async function runWithLock(context: Context, options: WithLockOptions): Promise<Findings> {
   const notes: string[] = [];
   const isChosen = (name: string): boolean => options.only?.some((text) => name.includes(text)) ?? true;
@@ -100,7 +98,7 @@ export async function runWithLock(context: Context, options: WithLockOptions): P
     })),
     tables: [
       throughputTable('Critical sections with an empty body', '× baseline', rows, options),
-      ...(quiet.length === 0 ? [] : [quietTable(quiet, options)]),
+      ...(quiet.length === 0 ? [] : [freshTable(quiet, options)]),
     ],
     charts: [],
     notes: [
@@ -188,19 +186,7 @@ async function measureQuiet(
   return cells.map(([, row]) => row);
 }
 
-function quietTable(rows: readonly Row[], { repeats, quietMs }: WithLockOptions): Table {
-  return {
-    title: `${QUIET_CALLS_PER_SECOND} calls a second, in fresh processes`,
-    columns: ['call', 'p50 ms', 'speed × redlock.using', 'range', 'p99 ms', 'errors'],
-    rows: rows.map((row) => [
-      row.name,
-      formatMillis(medianOf(row.samples, (sample) => sample.acquire.p50)),
-      ...ratioCells(pairedRatios(row, rows, (sample) => 1 / sample.acquire.p50)),
-      formatMillis(medianOf(row.samples, (sample) => sample.acquire.p99)),
-      formatCount(countErrors(row.samples)),
-    ]),
-    notes: [
-      `The time of a whole call, during the first ${quietMs / 1000} s of new servers and a new client. Medians of ${repeats} rounds. Speed is the inverse of p50.`,
-    ],
-  };
+function freshTable(rows: readonly Row[], { repeats, quietMs }: WithLockOptions): Table {
+  const method = `The time of a whole call, during the first ${quietMs / 1000} s of new servers and a new client. Medians of ${repeats} rounds.`;
+  return quietTable('in fresh processes', 'speed × redlock.using', rows, method);
 }
