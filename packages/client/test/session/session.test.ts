@@ -31,7 +31,7 @@ test('after a reconnect, the client checks the state of 200,000 lost locks with 
     const handles = out[0]?.[2] as readonly number[];
     lengths.push(handles.length);
     asked.push(...handles);
-    session.askAnswered();
+    session.askAnswered(0);
   }
   expect(lengths.slice(0, 6)).toEqual([64, 128, 256, 512, LIMITS.maxHandlesPerAsk, LIMITS.maxHandlesPerAsk]);
   expect(asked).toHaveLength(LIMITS.maxRequestsPerSession);

@@ -83,11 +83,11 @@ describe('a follower that lags', () => {
       follower,
       rival,
       received,
-      renew(): void {
+      renew: (): void => {
         client.connection.send(['renew', client.session, ++stamp]);
         fixture.turn();
       },
-      applyUpTo(index = Number.POSITIVE_INFINITY): void {
+      applyUpTo: (index = Number.POSITIVE_INFINITY): void => {
         follower.lastIndex = index;
         fixture.turn();
       },
@@ -110,9 +110,9 @@ describe('a follower that lags', () => {
 
   test.for(NOTICES)(
     'sends the notice %s before the acknowledgement of a later renewal (guarantee 6)',
-    ([notice, ...operation]) => {
+    ([notice, type, ...fields]) => {
       const { rival, renew, applyUpTo, types } = lagging();
-      rival.operate(...(operation as [string]));
+      rival.operate(type, ...fields);
       renew();
       expect(types()).toEqual([]);
       applyUpTo();

@@ -108,10 +108,9 @@ describe('a leader with slow writes', () => {
     const resumed = new Promise<void>((resolve) => {
       resume = resolve;
     });
-    const { persist } = LogStore.prototype;
     vi.spyOn(LogStore.prototype, 'persist').mockImplementationOnce(async function (this: LogStore, duty) {
       await resumed;
-      return persist.call(this, duty);
+      return this.persist(duty);
     });
     propose(leader, 'a');
     await clock.advance(10);
