@@ -64,6 +64,13 @@ describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
     expect(new Set(tested)).toEqual(new Set(alerts));
   }, 240_000);
 
+  test('every aggregation and join of the rules keeps the clusters of a job apart', () => {
+    const groupings = readFileSync(RULES, 'utf8').match(/\b(by|on) \([^)]*/g) ?? [];
+    expect(new Set(groupings.map((grouping) => grouping.slice(4).split(', ', 2).join()))).toEqual(
+      new Set(['job,namespace']),
+    );
+  });
+
   test('healthy schedules raise no alert, and a failing, a hung and a dead one raise theirs across a failover', async () => {
     const { cluster, metrics, nodes } = await TestCluster.open();
     const folder = mkdtempSync(join(tmpdir(), 'lockd-prometheus-'));
