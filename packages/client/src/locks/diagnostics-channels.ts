@@ -54,7 +54,29 @@ export interface RanMessage {
   readonly isRunNow: boolean;
 }
 
+/**
+ * The message of the diagnostics channel `lockd:skipped`, published when an instance reports ticks of a schedule as
+ * lost. Unlike the warnings, it has no rate limit. The ticks of a pause, and a gap of under a minute, are not reported.
+ */
+export interface SkippedMessage {
+  /** The schedule's name as the application passed it. */
+  readonly name: string;
+  /** The first lost tick. */
+  readonly first: Date;
+  /** The last lost tick, which may equal `first`. All ticks in between are lost too. */
+  readonly last: Date;
+  /**
+   * - `gap`: no instance was running, or could get the lock.
+   * - `long-run`: an earlier run was still in progress.
+   * - `missed`: the tick was older than `catchUp`.
+   * - `crashed`: two runs of the tick crashed or lost their lock.
+   * - `new-cluster`: the cluster is younger than the tick, which an earlier cluster may or may not have run.
+   */
+  readonly cause: 'gap' | 'long-run' | 'missed' | 'crashed' | 'new-cluster';
+}
+
 const ran = channel('lockd:ran');
+const skipped = channel('lockd:skipped');
 const waited = channel('lockd:waited');
 const held = channel('lockd:held');
 const lost = channel('lockd:lost');
@@ -120,4 +142,8 @@ export function publishHoldEnd({ name, token, heldMs }: HeldMessage, reason: Los
 
 export function publishRun(message: RanMessage): void {
   ran?.publish(message);
+}
+
+export function publishSkipped(message: SkippedMessage): void {
+  skipped?.publish(message);
 }

@@ -24,6 +24,7 @@ export interface SessionInfo {
   /** Up to five of the session's oldest locks. */
   readonly locks: readonly { readonly name: string; readonly since?: number }[];
   readonly ttlMs: number;
+  /** Set if the client is disconnected, or has not reached the present leader. */
   readonly isDisconnected?: true;
   /**
    * Set if an operator has ended the session with `end-session`. It has the `by` and `reason` labels of that request.

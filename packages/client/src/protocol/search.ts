@@ -22,7 +22,8 @@ export const SCHEDULE_STATES = ['stuck', 'overdue', 'failed', 'ok'] as const;
 /**
  * The state of a schedule. The first that matches applies.
  * - `stuck`: a later tick is due, and a run without `maxHold` has lasted an hour, or a tick keeps restarting.
- * - `overdue`: no run is in progress, and a tick has not ended a minute after it was due.
+ * - `overdue`: a tick has been due for a minute, and is neither running nor over. A tick that waits for a run within its
+ *   `maxHold` does not count.
  * - `failed`: a tick failed, crashed or was missed, and none has succeeded since.
  * - `ok`: otherwise.
  */

@@ -1,11 +1,12 @@
 /**
  * Generates deploys, crashes, outages, pauses and long runs. It judges the ticks only by what an application sees: its
- * runs, `onError` and the warnings.
+ * runs, `onError`, the warnings and the channel `lockd:skipped`.
  */
-import type { LockClient, ScheduledJob } from '@lockd/client';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import type { LockClient, ScheduledJob, SkippedMessage } from '@lockd/client';
 import fc from 'fast-check';
 import { type OpenTestCluster, TestCluster } from 'lockd/service';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { never } from './schedule-fixture.ts';
 
 const SECOND = 1000;
@@ -67,6 +68,12 @@ class World {
     vi.spyOn(process, 'emitWarning').mockImplementation((text, options) =>
       this.#onWarning(String(options?.code), String(text)),
     );
+    const onSkipped = (message: unknown): void => {
+      const { first, last, cause } = message as SkippedMessage;
+      this.#note(cause, first.getTime(), last.getTime());
+    };
+    subscribe('lockd:skipped', onSkipped);
+    onTestFinished(() => void unsubscribe('lockd:skipped', onSkipped));
   }
 
   get now(): number {
@@ -231,6 +238,8 @@ async function play(history: History): Promise<World> {
     const time = new Date(tick).toISOString();
     if (!ACCOUNTED.some((fate) => fates.has(fate))) problems.push(`${time} is lost in silence`);
     if (fates.has('lost') && !fates.has('LOCKD_LOST')) problems.push(`${time} has lost its lock in silence`);
+    if (fates.has('LOCKD_SCHEDULE_GAP') && !fates.has('gap')) problems.push(`${time} is not published as a gap`);
+    if (fates.has('LOCKD_SCHEDULE_LONG_RUN') && !fates.has('long-run')) problems.push(`${time} is not published`);
     if (fates.has('started') && fates.has('LOCKD_SCHEDULE_GAP')) problems.push(`${time} has run in a gap`);
   }
   if (problems.length > 0) throw new Error([...problems, ...world.warnings].join('\n').replaceAll(/j{9,}/g, 'job'));

@@ -1,5 +1,6 @@
 import { noteKey } from '@lockd/client/protocol';
 import { describe, expect, test, vi } from 'vitest';
+import { CronTimes } from '../../../client/src/time/cron-times.ts';
 import { Connection } from '../../src/gateway/connection.ts';
 import { MemoryGuard } from '../../src/requests/memory-guard.ts';
 import { RecordAdmission } from '../../src/requests/record-admission.ts';
@@ -218,9 +219,24 @@ describe('mistakes', () => {
       expect(warnings()).toEqual([]);
       if (isDeploy) await a.close();
       for (const time of ['02T02:00', '02T03:00', '03T02:00']) await jumpTo(time);
-      expect(warnings()).toEqual(Array(isDeploy ? 0 : 2).fill(expect.stringMatching(/^LOCKD_SCHEDULE_MISMATCH /)));
+      const mismatch = expect.stringMatching(
+        /^LOCKD_SCHEDULE_MISMATCH .* with "0 3 .*the same pattern and `timeZone`$/,
+      );
+      expect(warnings()).toEqual(Array(isDeploy ? 0 : 2).fill(mismatch));
     },
   );
+
+  test('equal patterns with different ticks point to the time zone database', async () => {
+    const { cluster, a, b, schedule, warnings, jumpTo } = await setUp();
+    // Two zones under one name stand in for two versions of a zone's rules.
+    vi.spyOn(CronTimes.prototype, 'text', 'get').mockReturnValue(`${DAILY} Africa/Abidjan`);
+    schedule(a, DAILY, undefined, { timeZone: 'Africa/Abidjan' });
+    schedule(b, DAILY, undefined, { timeZone: 'Africa/Lagos' });
+    await cluster.advance('10s');
+    for (const time of ['02T02:00', '02T03:00', '03T02:00']) await jumpTo(time);
+    expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_SCHEDULE_MISMATCH .* time zone database/)]);
+    expect(warnings()[0]).toContain(`\`process.versions.tz\`, which is ${process.versions['tz']} here`);
+  });
 });
 
 test('the last success stays in the one note while a tick is restarted many times', async () => {

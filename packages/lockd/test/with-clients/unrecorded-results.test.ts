@@ -60,6 +60,23 @@ test('close() reports a failure that it could not record, and onReleaseError get
   expect(errors).toEqual([expect.stringContaining('has finished, but its result was not recorded')]);
 });
 
+test.each([
+  ['returned', () => {}],
+  ['thrown', () => Promise.reject(new Error('failed'))],
+])('a tick that loses its lock after its function has %s is reported as unrecorded, once', async (_, end) => {
+  const { cluster, a, schedule, cutOff, warnings } = await setUp();
+  schedule(a, DAILY, () => cluster.sleep('2s').then(end));
+  await cluster.advance('3s');
+  cutOff(a);
+  await cluster.advance('10s');
+  await cluster.advanceUntil(a.close());
+  expect(warnings()).toEqual([
+    expect.stringMatching(
+      /^LOCKD_RESULT_UNRECORDED the schedule "job" has finished its run of 2027-03-01T03:00.*again/,
+    ),
+  ]);
+});
+
 test('close() reports neither a job that it interrupts, nor one that lost its lock earlier', async () => {
   const { cluster, a, schedule, warnings } = await setUp();
   await expect(a.once('lost', { key: 'k' }, (lock) => lock.release())).rejects.toThrow('released');
