@@ -337,7 +337,11 @@ components:
             format: int64,
             description: "The time until a keyed lock expires, accurate to a few seconds.",
           }
-        isDisconnected: { type: boolean, description: Whether the holder's session has no connection. }
+        isDisconnected:
+          {
+            type: boolean,
+            description: "Whether the holder's session has no connection, or has not reached the present leader.",
+          }
         waitsFor:
           type: array
           description: Other locks that the holder's session waits for.

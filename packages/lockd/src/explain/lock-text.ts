@@ -317,7 +317,7 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
     const revoked = forced === undefined ? '' : ` A permit is in ${forced}.`;
     const gone =
       holder.isDisconnected === true
-        ? ' Its client is disconnected. Unless it reconnects, the lock is released when the session expires.'
+        ? ' Its client is disconnected, or has not reached the present leader. Unless it returns, the lock is released when the session expires.'
         : '';
     return `${name} is held${held === '' ? '' : ` for ${held}`}${permits} by ${ownerText(holder)}${others}.${limit}${gone}${leaseOf(holder)}${revoked}${reservationsBeside(info)}`;
   }

@@ -46,8 +46,16 @@ export type GatewayPayload =
   | { readonly type: 'renewed'; readonly renewals: readonly number[]; readonly noticeIndexes?: readonly number[] }
   /** Asks the leader for a read index: the log index that must be applied before a read that begins now is answered. */
   | { readonly type: 'read-index'; readonly id: number }
-  /** Answer to `read-index`. `index` is undefined if the node is not the leader, and the sender should retry. */
-  | { readonly type: 'read-answer'; readonly id: number; readonly index: number | undefined }
+  /**
+   * Answer to `read-index`. `index` is undefined if the node is not the leader, and the sender should retry.
+   * `unreached` names sessions that have not reached this leader. Nodes before 0.9.0 omit and ignore it.
+   */
+  | {
+      readonly type: 'read-answer';
+      readonly id: number;
+      readonly index: number | undefined;
+      readonly unreached?: readonly number[];
+    }
   /** An operator's request for the leader, and its answer, as JSON text (../cluster). */
   | { readonly type: 'admin'; readonly id: number; readonly json: string }
   | { readonly type: 'admin-answer'; readonly id: number; readonly json: string };

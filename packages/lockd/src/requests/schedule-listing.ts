@@ -20,6 +20,7 @@ import {
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
 import type { ListQuery } from './lock-search.ts';
+import type { UnreachedSessions } from './unreached-sessions.ts';
 
 /** The work between two yields, of which a grant may wait for a few. Visiting a name costs 1. */
 const SLICE_COST = 500;
@@ -44,12 +45,14 @@ interface Work {
 export class ScheduleListing {
   readonly #table: LockTable;
   readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #unreached: Pick<UnreachedSessions, 'has'>;
   /** By a name's list of records. Every change of that list changes its newest record or its length. */
   readonly #cache = new WeakMap<object, { generation: number; count: number; progress: Progress | undefined }>();
 
-  constructor(table: LockTable, clock: Pick<Clock, 'wallMs'>) {
+  constructor(table: LockTable, clock: Pick<Clock, 'wallMs'>, unreached: Pick<UnreachedSessions, 'has'>) {
     this.#table = table;
     this.#clock = clock;
+    this.#unreached = unreached;
   }
 
   /** Counts all schedules, and the paused ones among them. */
@@ -133,7 +136,10 @@ export class ScheduleListing {
 
   #occupantsOf(name: string, nowMs: number): Occupants {
     const holder = this.#table.firstHolder(name, nowMs);
-    if (holder !== undefined) return { holders: [holder] };
+    if (holder !== undefined) {
+      const isDisconnected = this.#table.isDetached(holder.session) || this.#unreached.has(holder.session);
+      return { holders: [{ ...holder, isDisconnected }] };
+    }
     const reservation = this.#table.firstReservation(name);
     return reservation === undefined ? FREE : { holders: [], reservations: [reservation] };
   }

@@ -131,3 +131,13 @@ test.each([
   const run = { scheduledAt: 0, startedAt, outcome: 'succeeded', host: null, pid: null, durationMs: 1 } as const;
   expect(startText(run, 30_000)).toBe(text);
 });
+
+test.each([
+  [{}, 'run', /waited over a minute for a run to end.* set maxHold .* --force --fail-tick/],
+  [{ isDisconnected: true }, 'disconnected-run', /for a run whose client is disconnected.* session expires/],
+])('a tick that is late behind a run with %j is not blamed on a removed job', (holder, overdueBehind, text) => {
+  const report = reportOf([keys.started(0)], 0, holder);
+  expect(report).toMatchObject({ state: 'overdue', overdueBehind });
+  expect(told(report)).toMatch(text);
+  expect(told(report)).not.toContain('forget');
+});

@@ -16,6 +16,7 @@ function readsOf(given: Partial<ReadDependencies>): Reads {
     driver: { requestRead: () => ({ type: 'refused' }) },
     peers: { sendApp: () => true },
     table: { index: 5 },
+    unreached: { list: () => [] },
     onOverloaded: () => {},
     ...given,
   });

@@ -21,13 +21,14 @@ const DAY_MS = 86_400_000;
 const FORGOTTEN = noteKey({ type: 'forgotten' });
 const ranNow = (tick: number): string => noteKey({ type: 'ran-now', tick: at(tick), ms: 9, host: 'console' });
 const BY_NAME = { limit: 1000, order: 'name' } as const;
+const ALL_REACHED = new Set<number>();
 
 /** A lock table with the records of minutely schedules. */
 class Schedules {
   readonly #fixture = new TableFixture();
   readonly #client = this.#fixture.open('a');
   readonly table: LockTable = this.#fixture.table;
-  readonly listing = new ScheduleListing(this.table, { wallMs: () => at(this.minute) });
+  readonly listing = new ScheduleListing(this.table, { wallMs: () => at(this.minute) }, ALL_REACHED);
   minute = 0;
   slices = 0;
   #seq = 0;
@@ -80,6 +81,7 @@ describe('the state of a schedule, in the listing, after a snapshot and in lockd
     ...Array.from({ length: attempts }, (_, before) => of.started(0, 'web-1', before + 1)),
     keys.exists(9999),
   ];
+  const PAUSED = noteKey({ type: 'paused', until: at(0), ended: at(0) });
   const MANUAL = { metadata: { 'lockd.schedule': 'runNow' } };
   const [succeeded, failed, started] = [keys.run(0), keys.run(0, 'failed'), [keys.started(0)]];
 
@@ -106,14 +108,22 @@ describe('the state of a schedule, in the listing, after a snapshot and in lockd
     ['a note of an earlier pattern', 'ok', [...keys.run(30), keys.exists(1)], 31],
     ['a run that nobody resumes', 'overdue', [...started, keys.exists(60)], 1.5],
     ['a tick that was reset', 'ok', [...started, keys.exists(60, { ended: at(0), attempt: 1 })], 30],
-    ['a run of under an hour', 'ok', started, 59.9, TICK],
+    ['a run for which a tick has waited a minute', 'ok', started, 2, TICK],
+    ['a run for which a tick has waited over a minute', 'overdue', started, 2.01, TICK],
+    ['a run of under an hour', 'overdue', started, 59.9, TICK],
+    ['a run at its maxHold', 'ok', started, 30, BRIEF],
+    ['a run beyond its maxHold', 'overdue', started, 30.01, BRIEF],
+    ['a second attempt without maxHold', 'overdue', restarted(2), 3, TICK],
+    ['a run that has yet to record the end of a pause', 'ok', [keys.exists(-9), PAUSED], 0.9, TICK],
+    ['a second attempt after a pause', 'ok', [...restarted(2), PAUSED], 3, TICK],
+    ['a runNow() that hangs after a pause', 'overdue', [keys.exists(1), PAUSED], 3, MANUAL],
     ['a run of an hour', 'stuck', started, 60, TICK],
     ['a long run with maxHold', 'ok', started, 600, LIMITED],
     ['a long run before the next tick', 'ok', [...started, keys.exists(1440)], 600, TICK],
     ['a run that has outlasted its record', 'stuck', [keys.exists(0)], 60, TICK],
-    ['a run on 0.4 that has outlasted its record', 'ok', [keys.exists(0)], 30, { onceKey: keys.ended(0) }],
-    ['a second attempt after an hour', 'ok', restarted(2), 61, BRIEF],
-    ['a third attempt within an hour', 'ok', restarted(3), 60, BRIEF],
+    ['a run on 0.4 that has outlasted its record', 'overdue', [keys.exists(0)], 30, { onceKey: keys.ended(0) }],
+    ['a second attempt after an hour', 'overdue', restarted(2), 61, BRIEF],
+    ['a third attempt within an hour', 'overdue', restarted(3), 60, BRIEF],
     ['a third attempt after an hour', 'stuck', restarted(3), 61, BRIEF],
     ['a 73rd attempt', 'stuck', restarted(73), 61, BRIEF],
     ['a third attempt within maxHold', 'ok', restarted(3), 1440, LIMITED],
@@ -122,13 +132,14 @@ describe('the state of a schedule, in the listing, after a snapshot and in lockd
     ['a third attempt that nobody resumes', 'overdue', restarted(3), 61],
     [
       'a runNow() after three attempts',
-      'ok',
+      'overdue',
       restarted(3),
       61,
       { metadata: { ...BRIEF.metadata, ...MANUAL.metadata } },
     ],
-    ['a runNow() that blocks a tick', 'ok', succeeded, 5, MANUAL],
-    ['a failure and a runNow() in progress', 'failed', failed, 5, MANUAL],
+    ['a runNow() that blocks a tick', 'overdue', succeeded, 5, MANUAL],
+    ['a runNow() within maxHold', 'ok', succeeded, 5, { metadata: { ...BRIEF.metadata, ...MANUAL.metadata } }],
+    ['a failure and a runNow() in progress', 'failed', failed, 2, MANUAL],
     ['a runNow() of an hour', 'stuck', succeeded, 60, MANUAL],
     ['a plain lock that blocks a tick', 'overdue', succeeded, 600, {}],
     ['a forgotten schedule', undefined, [...failed, FORGOTTEN], 5],
@@ -143,7 +154,9 @@ describe('the state of a schedule, in the listing, after a snapshot and in lockd
     const page = schedules.page();
     expect(page.schedules[0]?.state).toBe(state);
     const copy = restored(chunksOf(schedules.table.beginSnapshot()));
-    expect(schedules.page(BY_NAME, undefined, new ScheduleListing(copy, { wallMs: () => at(minute) }))).toEqual(page);
+    expect(
+      schedules.page(BY_NAME, undefined, new ScheduleListing(copy, { wallMs: () => at(minute) }, ALL_REACHED)),
+    ).toEqual(page);
     const why = scheduleOf(inspection(copy, 'job', at(minute), 'all').info, at(minute));
     expect(why?.isForgotten === false ? why.state : undefined).toBe(state);
   });
@@ -260,7 +273,11 @@ test('a pause is listed and counted after a snapshot, and the job is overdue onl
   const schedules = new Schedules().record('job', [...keys.run(0), noteKey({ type: 'paused', until: at(10) })]);
   const options = { minHoldMs: 600_000, metadata: { by: 'ops', 'lockd.schedule': 'pause' } };
   schedules.operate(OP.release, schedules.operate(OP.acquire, 'job', 0, 0, optionsOf(options, 1, 3)));
-  const copy = new ScheduleListing(restored(chunksOf(schedules.table.beginSnapshot())), { wallMs: () => at(5) });
+  const copy = new ScheduleListing(
+    restored(chunksOf(schedules.table.beginSnapshot())),
+    { wallMs: () => at(5) },
+    ALL_REACHED,
+  );
   expect(schedules.page(BY_NAME, undefined, copy).schedules).toMatchObject([
     { state: 'ok', pausedUntil: at(10), pausedBy: 'ops' },
   ]);

@@ -64,6 +64,7 @@ const histories = fc.record({
 interface Instance {
   readonly client: current.LockClient;
   readonly jobs: Map<Name, current.ScheduledJob>;
+  readonly hasMaxHold: boolean;
   isDead: boolean;
 }
 
@@ -123,7 +124,7 @@ class World {
     const client = await cluster.advanceUntil(
       cluster.connect({ sessionTtl: '4s', releaseTimeout: '1s', onReleaseError: () => {} }),
     );
-    const instance = { client, jobs: new Map(), isDead: false };
+    const instance = { client, jobs: new Map(), hasMaxHold: version !== '0.4.0', isDead: false };
     this.#instances.push(instance);
     this.#versions.add(version);
     for (const name of NAMES) {
@@ -136,7 +137,7 @@ class World {
       const options = {
         onError,
         catchUp: 40 * SECOND,
-        ...(name === 'limited' && version !== '0.4.0' && { maxHold: MAX_HOLD }),
+        ...(name === 'limited' && instance.hasMaxHold && { maxHold: MAX_HOLD }),
       };
       const isInterval = version === 'current' && JOBS[name].interval === this.#variant;
       const pattern = isInterval ? `@every ${period / SECOND}s` : JOBS[name].patterns[this.#variant];
@@ -393,6 +394,7 @@ class World {
   #stateOf(name: Name): current.ScheduleState {
     const running = this.#running(name);
     if (running !== undefined && this.#now - running.start > 60 * MINUTE) return 'stuck';
+    if (running !== undefined && this.#hasLateTick(running)) return 'overdue';
     const last = this.runs.findLast((run) => run.name === name);
     const result = this.#results.findLast((each) => each.name === name);
     if (this.#instances.length === 0) {
@@ -406,6 +408,16 @@ class World {
     }
     const isAfterGap = this.#gaps.some((gap) => gap.name === name && gap.last > (result?.at ?? 0));
     return isAfterGap || result?.isSuccess === false ? 'failed' : 'ok';
+  }
+
+  /** Whether a tick has waited over a minute for this run, which has no `maxHold` or has exceeded it. */
+  #hasLateTick({ name, tick, start, instance }: Run): boolean {
+    if (name === 'limited' && instance.hasMaxHold && this.#now - start <= MAX_HOLD) return false;
+    const runs = this.runs.filter((run) => run.name === name && run.tick === tick);
+    const next = after(tick, runs[0]?.period ?? 0);
+    // Of two patterns, the later tick counts.
+    const other = runs.length > 1 ? 0 : after(start, JOBS[name].periods[this.#variant]);
+    return this.#now - Math.max(next, other) > MINUTE;
   }
 
   async checkListing(): Promise<void> {
@@ -527,11 +539,13 @@ test.each<[Version, number]>([
   expect(runs).not.toEqual([]);
 });
 
-test('after an hour, a hung job is listed as stuck, or as failed if it has maxHold', async () => {
+test('a hung job is listed as overdue, and after an hour as stuck, or as failed if it has maxHold', async () => {
   const { seen } = await inWorld(['hangs'], async (world) => {
     await world.start('current');
-    await world.pass(62 * MINUTE);
-    await world.checkListing();
+    for (const minutes of [3, 1, 58]) {
+      await world.pass(minutes * MINUTE);
+      await world.checkListing();
+    }
   });
-  expect([...seen]).toEqual(['failed', 'stuck']);
+  expect([...seen]).toEqual(['failed', 'ok', 'overdue', 'stuck']);
 });
