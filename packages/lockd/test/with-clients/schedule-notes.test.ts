@@ -1,6 +1,5 @@
-import { noteKey } from '@lockd/client/protocol';
+import { noteKey, tickKey } from '@lockd/client/protocol';
 import { describe, expect, test, vi } from 'vitest';
-import { CronTimes } from '../../../client/src/time/cron-times.ts';
 import { Connection } from '../../src/gateway/connection.ts';
 import { MemoryGuard } from '../../src/requests/memory-guard.ts';
 import { RecordAdmission } from '../../src/requests/record-admission.ts';
@@ -228,12 +227,21 @@ describe('mistakes', () => {
 
   test('equal patterns with different ticks point to the time zone database', async () => {
     const { cluster, a, b, schedule, warnings, jumpTo } = await setUp();
-    // Two zones under one name stand in for two versions of a zone's rules.
-    vi.spyOn(CronTimes.prototype, 'text', 'get').mockReturnValue(`${DAILY} Africa/Abidjan`);
     schedule(a, DAILY, undefined, { timeZone: 'Africa/Abidjan' });
-    schedule(b, DAILY, undefined, { timeZone: 'Africa/Lagos' });
     await cluster.advance('10s');
-    for (const time of ['02T02:00', '02T03:00', '03T02:00']) await jumpTo(time);
+    // The other instance's rules put the zone an hour ahead.
+    for (const day of [2, 3]) {
+      const [tick, next] = [at(`0${day}T02:00`), at(`0${day + 1}T02:00`)];
+      await jumpTo(`0${day}T02:00`);
+      const note = noteKey({ type: 'exists', next, pattern: `${DAILY} Africa/Abidjan` });
+      for (const key of [
+        tickKey(tick, { type: 'started', attempt: 1, next }),
+        tickKey(tick, { type: 'finished' }),
+        note,
+      ])
+        await b.once('job', { key, keep: '7d' }, () => {});
+      await jumpTo(`0${day}T03:00`);
+    }
     expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_SCHEDULE_MISMATCH .* time zone database/)]);
     expect(warnings()[0]).toContain(`\`process.versions.tz\`, which is ${process.versions['tz']} here`);
   });
