@@ -14,7 +14,7 @@ spec:
   # A pod becomes ready only after it has found the others.
   publishNotReadyAddresses: true
   # Must select every pod that embeds this cluster, such as both sides of a blue-green deploy.
-  selector: { app: shop }
+  selector: { lockd-cluster: shop }
   ports:
     - { name: lockd-client, port: 7101 }
     - { name: lockd-peer, port: 7201 }
@@ -26,8 +26,9 @@ metadata:
 spec:
   # Draining machines must leave a quorum of the voters.
   maxUnavailable: 1
+  # Covers both sides of a blue-green deploy. Add no second budget: Kubernetes cannot evict a pod that has two.
   selector:
-    matchLabels: { app: shop }
+    matchLabels: { lockd-cluster: shop }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -48,7 +49,8 @@ spec:
     metadata:
       labels:
         app: shop
-        # Prometheus finds the instances by this label.
+        # The Service, the budget and Prometheus find the instances by this label. Put it on every pod that embeds this
+        # cluster, and on no other.
         lockd-cluster: shop
     spec:
       automountServiceAccountToken: false
@@ -109,7 +111,8 @@ spec:
           livenessProbe: { httpGet: { path: /livez, port: http }, periodSeconds: 10, failureThreshold: 6 }
           # Load balancers need a moment to stop sending requests.
           lifecycle:
-            preStop: { exec: { command: [sleep, "5"] } }
+            # The null removes an `exec` hook from a running installation, because a hook has only one action.
+            preStop: { sleep: { seconds: 5 }, exec: null }
           volumeMounts: [{ name: state, mountPath: /state }]
   volumeClaimTemplates:
     - metadata: { name: state }

@@ -34,6 +34,7 @@ spec:
   clusterIP: None
   # A pod may hold a vote before it is ready.
   publishNotReadyAddresses: true
+  # Not `lockd-cluster`: in a move from `dns:`, the old pods lack that label, and find each other by this Service.
   selector: { app: shop }
   ports:
     - { name: lockd-client, port: 7101 }
@@ -46,8 +47,9 @@ metadata:
 spec:
   # Draining machines must leave a pod to hand the cluster over to.
   maxUnavailable: 1
+  # Covers both sides of a blue-green deploy. Add no second budget: Kubernetes cannot evict a pod that has two.
   selector:
-    matchLabels: { app: shop }
+    matchLabels: { lockd-cluster: shop }
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -129,7 +131,8 @@ spec:
           livenessProbe: { httpGet: { path: /livez, port: http }, periodSeconds: 10, failureThreshold: 6 }
           # Load balancers need a moment to stop sending requests.
           lifecycle:
-            preStop: { exec: { command: [sleep, "5"] } }
+            # The null removes an `exec` hook from a running installation, because a hook has only one action.
+            preStop: { sleep: { seconds: 5 }, exec: null }
           volumeMounts: [{ name: state, mountPath: /state }]
       # Survives a crash of the container, so a restarted voter keeps its vote. It must not outlive the pod.
       volumes: [{ name: state, emptyDir: {} }]

@@ -1,8 +1,9 @@
 /** Runs the configurations of docs/deploy/proxies.md in the real proxies, in front of three real nodes. */
 import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { get } from 'node:https';
+import { get, request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -68,8 +69,8 @@ describe.for(PROXIES)('behind $program', (proxy) => {
       });
 
     async function fetchText(at: number, path: string): Promise<{ status: number | undefined; body: string }> {
-      const request = get(`https://localhost:${at}${path}`, { ca, headers: { accept: 'text/html' }, agent: false });
-      const [response] = await once(request, 'response');
+      const sent = get(`https://localhost:${at}${path}`, { ca, headers: { accept: 'text/html' }, agent: false });
+      const [response] = await once(sent, 'response');
       return { status: response.statusCode, body: await text(response) };
     }
 
@@ -180,6 +181,37 @@ describe.for(PROXIES)('behind $program', (proxy) => {
       await expect(connecting).rejects.toThrow(
         proxy.program === 'nginx' ? `a redirect to https://localhost:${port}/locks/` : 'the path is wrong',
       );
+    });
+
+    test.runIf(proxy.program === 'nginx')(
+      'after a request has failed at every node, the next one is served',
+      async () => {
+        for (const name of NAMES) await cluster.stopNode(name);
+        expect((await fetchText(port, '/locks/livez')).status).toBe(502);
+        await Promise.all(NAMES.map(startNode));
+        expect((await fetchText(port, '/locks/livez')).status).toBe(200);
+        await cluster.leader();
+      },
+    );
+
+    test('if the client of a waiting HTTP request disconnects, its request no longer competes for the lock', async () => {
+      const client = await connectTo(urlAt(port));
+      await client.acquire('busy');
+      const headers = { 'content-type': 'application/json' };
+      const waiting = request(`https://localhost:${port}/locks/v1/acquire`, {
+        ca,
+        method: 'POST',
+        headers,
+        agent: false,
+      });
+      waiting
+        .on('error', () => {})
+        .end(JSON.stringify({ name: 'busy', key: randomUUID(), leaseMs: 60_000, waitMs: 300_000 }));
+      const waiters = async () =>
+        (await client.inspect('busy')).waiters.filter(({ isSkipped }) => isSkipped !== true).length;
+      await until('the waiter', async () => (await waiters()) === 1);
+      waiting.destroy();
+      await until('the end of the wait', async () => (await waiters()) === 0);
     });
 
     test('a lock held through a reverse proxy survives a restart of the proxy and the leader’s failure', async () => {

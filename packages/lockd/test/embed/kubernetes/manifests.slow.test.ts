@@ -45,6 +45,9 @@ interface ApiObject {
   };
 }
 
+const RELEASE_0_8 = JSON.parse(
+  readFileSync(new URL('../../../../../jepsen-style-tests/releases/commits.json', import.meta.url), 'utf8'),
+)['0.8.0'];
 const STANDALONE = 'kubernetes.yaml';
 const EMBEDDED = 'kubernetes-embedded.yaml';
 const WITH_VOLUMES = 'kubernetes-embedded-volumes.yaml';
@@ -142,6 +145,30 @@ describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', 
       expect(variablesOf(templateOf(objects))).toMatchObject(kept);
     },
   );
+
+  describe.each([EMBEDDED, WITH_VOLUMES])('the manifest %s', (name) => {
+    test.each(['apply', 'create'])('can be applied after `kubectl %s` of that of 0.8', async (verb) => {
+      const namespace = await restrictedNamespace();
+      const before = execFileSync('git', ['show', `${RELEASE_0_8}:deploy/${name}`], {
+        cwd: pathOf('.'),
+        encoding: 'utf8',
+      });
+      await kubectl(`${verb} -n ${namespace} -f -`, before);
+      await kubectl(`apply -n ${namespace} -f -`, current(name));
+      const hook = await kubectl(
+        `get -n ${namespace} deploy,statefulset -o jsonpath={..containers[0].lifecycle.preStop}`,
+      );
+      expect(JSON.parse(hook)).toEqual({ sleep: { seconds: 5 } });
+    });
+
+    test('covers the other side of a blue-green deploy with its budget, and with the Service that `peers` names', async () => {
+      const objects = await objectsIn(current(name));
+      const green = { ...templateOf(objects).metadata.labels, app: 'shop-green' };
+      const selectorOf = (wanted: string) => objects.find(({ kind }) => kind === wanted)?.spec.selector;
+      expect(matches(selectorOf('PodDisruptionBudget') as Selector, green)).toBe(true);
+      expect(matches({ matchLabels: selectorOf('Service') as Labels }, green)).toBe(name === WITH_VOLUMES);
+    });
+  });
 
   test.each(MANIFESTS)(
     'the Service, disruption budget and zone spread of the manifest %s select its pods, and exactly one PodMonitor scrapes them',
