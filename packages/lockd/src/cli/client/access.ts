@@ -37,13 +37,15 @@ function identityOf(settings: Settings): Access {
 
 function tlsFromFiles(settings: Settings): Access['tls'] {
   const [ca, cert, key] = ['tls-ca', 'tls-cert', 'tls-key'].map((name) => settings.text(name));
-  if ((cert === undefined) !== (key === undefined)) throw usage('--tls-cert and --tls-key must be used together');
-  if (ca === undefined && cert === undefined) return undefined;
+  if ((ca ?? cert ?? key) === undefined) return undefined;
+  let tls: Access['tls'];
   try {
-    return tlsInFiles({ ca, cert, key }, { labelOf: (part) => `--tls-${part}:`, isStrict: true });
+    tls = tlsInFiles({ ca, cert, key }, { labelOf: (part) => `--tls-${part}:`, isStrict: true });
   } catch (error) {
     throw usage((error as Error).message);
   }
+  if ((cert === undefined) !== (key === undefined)) throw usage('--tls-cert and --tls-key must be used together');
+  return tls;
 }
 
 /**
