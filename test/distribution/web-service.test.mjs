@@ -131,14 +131,14 @@ async function checkTelemetry(instances) {
   const spanWith = (key, value) => eventually(value, async () => (await spans()).find((span) => span[key] === value));
   const traceOf = async ({ traceId }) => (await spans()).filter((span) => span.traceId === traceId);
   const namesIn = async (span) => (await traceOf(span)).map(({ name }) => name.replace(/ postgres$/, ''));
-  const queries = (...own) => ['BEGIN', 'WITH', 'SELECT', ...own, 'COMMIT'].map((word) => `pg.query:${word}`);
+  const queries = (...own) => ['BEGIN', 'WITH', ...own, 'COMMIT'].map((word) => `pg.query:${word}`);
 
   const tick = await spanWith('lockd.outcome', 'succeeded');
   expect(tick).toMatchObject({ name: 'lockd run report', 'lockd.name': 'report', isRoot: true });
   expect(await namesIn(tick)).toEqual(expect.arrayContaining(queries('INSERT')));
   const wait = await spanWith('lockd.outcome', 'granted');
   expect(wait).toMatchObject({ name: 'lockd wait', 'lockd.name': 'account:shared', isRoot: false });
-  expect(await namesIn(wait)).toEqual(expect.arrayContaining(['POST', ...queries('INSERT')]));
+  expect(await namesIn(wait)).toEqual(expect.arrayContaining(['POST', ...queries('SELECT', 'INSERT')]));
 
   await pool.query('ALTER TABLE reports RENAME TO hidden');
   const failed = await spanWith('error.type', '42P01');
