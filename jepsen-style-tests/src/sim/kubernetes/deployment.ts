@@ -103,7 +103,7 @@ export class Deployment extends Fleet {
     const active = this.#workers.filter(({ isActive }) => isActive);
     const fresh = active.filter((worker) => worker.template === template);
     const old = active.filter((worker) => worker.template !== template);
-    for (const worker of this.chance.sample(fresh, fresh.length - replicas)) this.#delete(worker);
+    for (const worker of this.#victims(fresh, fresh.length - replicas, active)) this.#delete(worker);
     if (strategy === 'Recreate') {
       for (const worker of old) this.#delete(worker);
       if (this.#workers.some((worker) => worker.template !== template && this.api.get(worker.name)?.hasEnded === false))
@@ -111,12 +111,28 @@ export class Deployment extends Fleet {
     } else {
       const unready = fresh.filter(({ isReady }) => !isReady).length;
       let ready = active.filter(({ isReady }) => isReady).length;
-      const surplus = old.toSorted((one, other) => Number(one.isReady) - Number(other.isReady));
-      for (const worker of surplus.slice(0, Math.max(0, active.length - replicas - unready)))
+      for (const worker of this.#victims(old, active.length - replicas - unready, active))
         if (!worker.isReady || ready-- > replicas) this.#delete(worker);
     }
     const room = strategy === 'Recreate' ? replicas : replicas + strategy - active.length;
     for (let count = Math.min(room, replicas - fresh.length); count > 0; count--) this.#create();
+  }
+
+  /**
+   * Chooses `count` pods as a ReplicaSet does: those that are not ready, then those on the machines with the most
+   * `active` pods, then the newest on a logarithmic scale. It counts each machine's pods once, not after each choice, so
+   * it can empty a machine.
+   */
+  #victims(pods: readonly PodWorker[], count: number, active: readonly PodWorker[]): PodWorker[] {
+    if (count <= 0) return [];
+    const load = ({ machine }: PodWorker): number => active.filter((each) => each.machine === machine).length;
+    const age = (pod: PodWorker): number => Math.floor(Math.log2(1 + 1000 * (this.world.nowUs - pod.readinessSinceUs)));
+    return this.chance
+      .sample(pods, pods.length)
+      .sort(
+        (one, other) => Number(one.isReady) - Number(other.isReady) || load(other) - load(one) || age(one) - age(other),
+      )
+      .slice(0, count);
   }
 
   #delete(worker: PodWorker): void {

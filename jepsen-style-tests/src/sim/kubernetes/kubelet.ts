@@ -48,6 +48,8 @@ export class PodWorker {
   isCrashLooping = false;
   /** The pod's readiness, as last reported to the API server. */
   isReady = false;
+  /** When `isReady` last changed, or the pod was created. */
+  readinessSinceUs: number;
   readonly #kubelet: KubeletContext;
   readonly #chance: Chance;
   readonly #volume: Volume;
@@ -64,6 +66,7 @@ export class PodWorker {
     this.template = template;
     this.#kubelet = kubelet;
     this.#chance = chance;
+    this.readinessSinceUs = kubelet.world.nowUs;
     this.#volume = new Volume(kubelet.context, chance.split('volume'));
     kubelet.api.create({
       name,
@@ -138,9 +141,10 @@ export class PodWorker {
   }
 
   #report(): void {
-    const { api } = this.#kubelet;
+    const { api, world } = this.#kubelet;
     const status = { ip: this.#host, hasStarted: this.#host !== undefined, hasEnded: this.#phase === 'ended' };
     const listed = api.get(this.name);
+    if (this.isReady !== this.#hasSettled) this.readinessSinceUs = world.nowUs;
     this.isReady = this.#hasSettled;
     if (listed?.hasStarted !== status.hasStarted || listed.hasEnded !== status.hasEnded) api.update(this.name, status);
   }

@@ -88,11 +88,12 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
   'full cluster: blue-green deploy and scale-in': {
     async run(deployment) {
       await keepsCluster(deployment, async () => {
-        await deployment.scaleTo(deployment.chance.pick([7, 11]));
+        await deployment.scaleTo(deployment.chance.pick([7, 8, 11]));
         deployment.strategy = deployment.replicas;
         deployment.apply();
         await deployment.rolledOut();
         await deployment.scaleTo(3);
+        await followSpreadAdvice(deployment);
       });
     },
   },
@@ -349,6 +350,21 @@ async function recover(deployment: Deployment): Promise<void> {
   const families = new Set(context.judge.clusters.map(({ record }) => record.family));
   if (families.size > 1) witness.reconnect();
   deployment.strategy = 1;
+}
+
+/** Deletes the pods that the leader's warning names, until each of three pods has a machine of its own. */
+async function followSpreadAdvice(deployment: Deployment): Promise<void> {
+  const named = (): PodWorker | undefined => {
+    const warnings = deployment.pods.find(({ leads }) => leads)?.controller?.report().warnings ?? [];
+    return deployment.workers.find(({ name }) => warnings.some((text) => text.includes(`delete pod ${name} `)));
+  };
+  for (let deleted = 0; new Set(deployment.voters.map(({ domain }) => domain)).size < MACHINES.length; deleted++) {
+    expectThat(deleted < 2, 'deleting the pods that the warning names spreads the voters');
+    await deployment.until('a warning to name a pod to delete', SLOW_RECOVERY_MS, () => named() !== undefined);
+    named()?.delete();
+    deployment.context.counters.add('voter moved on advice');
+    await deployment.scaleTo(3);
+  }
 }
 
 /** Gives the pods `beginMs` to start replacing the cluster, then waits until no pod is initializing a new one. */

@@ -184,6 +184,15 @@ describe('embedded instances, with A as the leader', () => {
     },
   );
 
+  test.each([
+    ['A@1 B@2 C@2', 'If another node has room for a pod, run: delete B'],
+    ['A@1 B@2 C@1', 'If another node has room for a pod, run: delete C'],
+    ['A@1:quiet B@2 C@2', 'Run instances on three or more machines'],
+  ])('two voters on one node get a pod to delete only while all voters are well (members %s)', (text, advice) => {
+    const warnings = voterWarnings(members(text), (name) => (name === 'A' ? undefined : `delete ${name}`));
+    expect(warnings.map((warning) => warning.split('. ')[1])).toEqual([advice]);
+  });
+
   test('the autopilot adds no member beyond 32, so that crash-looping instances cannot grow the cluster without bound', () => {
     const crashed = Array.from({ length: 29 }, (_, at) => `x${at}:silent`).join(' ');
     const view = { leader: nodeId('A'), members: members(`A B C ${crashed}`), applicants: applying('y') };
