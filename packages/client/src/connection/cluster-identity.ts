@@ -9,14 +9,10 @@ export class ClusterIdentity {
   readonly #wanted: string | undefined;
   #id: string | null = null;
   /**
-   * The ID of the original cluster. Every cluster that replaces it in a disaster recovery reports the same family ID.
+   * The IDs by which a replacement may identify itself as a successor: the families of the clusters that this client
+   * has used, and those that their nodes have announced. A restored backup can be of an earlier family.
    */
-  #family: string | undefined;
-  /**
-   * Another ID, announced in advance by a node, by which a replacement cluster may identify itself as this cluster's
-   * successor after a disaster recovery.
-   */
-  #nextFamily: string | undefined;
+  readonly #families = new Set<string>();
   #highestIndex = 0;
   /**
    * Set once the client detects that the cluster's log was rolled back: the highest log index that the client had seen.
@@ -46,7 +42,7 @@ export class ClusterIdentity {
   }
 
   noteNextFamily({ clusterId, nextFamily }: Welcome): void {
-    if (clusterId === this.#id) this.#nextFamily = nextFamily ?? this.#nextFamily;
+    if (clusterId === this.#id && nextFamily !== undefined) this.#families.add(nextFamily);
   }
 
   /**
@@ -76,7 +72,7 @@ export class ClusterIdentity {
   expectedInsteadOf(clusterId: string, succession: Succession | undefined, hasSession: boolean): string | undefined {
     const expected = this.#id ?? this.#wanted ?? clusterId;
     if (expected !== clusterId && !this.#mayFollow(expected, succession, hasSession)) return expected;
-    if (clusterId !== this.#id || succession !== undefined) this.#family = succession?.family ?? clusterId;
+    if (clusterId !== this.#id || succession !== undefined) this.#families.add(succession?.family ?? clusterId);
     if (clusterId !== this.#id) this.#lostIndex = undefined;
     this.#id = clusterId;
     return undefined;
@@ -91,7 +87,7 @@ export class ClusterIdentity {
     if (succession === undefined || hasSession) return false;
     // A replacement cluster normally names the original cluster (`family`) as its ancestor. Also accept the ID of the
     // cluster that it directly replaces, which a recovery uses if no node knew the original ID.
-    const isOfFamily = [this.#family, expected, this.#nextFamily].includes(succession.family);
+    const isOfFamily = this.#families.has(succession.family) || succession.family === expected;
     return isOfFamily && succession.firstIndex > this.#highestIndex;
   }
 
@@ -101,9 +97,7 @@ export class ClusterIdentity {
    */
   remedyFor(succession: Succession | undefined): string {
     const isBelow =
-      succession !== undefined &&
-      succession.family === (this.#family ?? this.#id) &&
-      succession.firstIndex <= this.#highestIndex;
+      succession !== undefined && this.#families.has(succession.family) && succession.firstIndex <= this.#highestIndex;
     return isBelow ? `. That cluster would reissue fencing tokens: recover it with --above ${this.#highestIndex}` : '';
   }
 

@@ -54,6 +54,20 @@ test('a client follows a second disaster recovery even if the newest cluster nam
   expect(acquiring.value).toMatchObject({ held: true });
 });
 
+test('a client that has followed a cluster of a new family also follows a restored backup of its first one', async () => {
+  const world = new World();
+  const cluster = Object.assign(new ScriptedCluster(world), { nextFamily: 'list' });
+  const client = await connecting(world, cluster);
+  for (const [at, family] of ['list', 'fake'].entries()) {
+    const firstIndex = FIRST + 1000 * at;
+    cluster.recover(`cluster ${at}`, firstIndex, { family, firstIndex });
+    await world.advance(2 * TTL_MS);
+    const acquiring = outcome(client.acquire(family));
+    await world.advance(100);
+    expect(acquiring.value?.token).toBeGreaterThan(firstIndex);
+  }
+});
+
 test.each([
   ['switches to a replacement cluster whose family ID its own cluster has announced', 'pods', true],
   ['refuses a replacement cluster whose family ID only that cluster announces', undefined, false],

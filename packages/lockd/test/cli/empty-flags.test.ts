@@ -7,6 +7,7 @@ const SECRET = 'a-shared-secret-for-tests-0123456789';
 test.each([
   ['--quota', () => ['credential', 'billing', '--use', 'billing/']],
   ['--pause', (port: number) => ['init', '--peers', `127.0.0.1:${port}`, '--secret', SECRET]],
+  ['--from', (port: number) => ['init', '--peers', `127.0.0.1:${port}`, '--secret', SECRET]],
 ])(
   'the CLI rejects an empty value of the flag %s as a usage error, instead of using the less safe default',
   async (flag, command) => {

@@ -100,9 +100,14 @@ test('a second client of the directory must have the same settings', async () =>
     await expect(open(other)).rejects.toMatchObject({
       code: 'configuration',
       message: including(
-        'with other `peers`, `secret`, `host`, `port`, `advertise`, `failureDomain` or `minVoters`: close',
+        'with other `peers`, `secret`, `host`, `port`, `advertise`, `failureDomain`, `minVoters` or `autoInit`: close',
       ),
     });
+});
+
+test('a second client of the directory must agree on autoInit', async () => {
+  await open({ peers: 'a,b,c', autoInit: true });
+  await expect(open({ peers: 'a,b,c', minVoters: 3 })).rejects.toThrow('or `autoInit`');
 });
 
 test('a failed embed() leaves no instance behind, and a failed close() keeps it', async () => {

@@ -1,15 +1,19 @@
+import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { printable } from '@lockd/client/protocol';
+import { readSource } from '../../backup/recovery-source.ts';
 import { dialControl } from '../../embed/discovery/dial.ts';
 import { initCluster, STARTUP_MS } from '../../embed/discovery/init.ts';
 import { InitError } from '../../embed/discovery/init-error.ts';
 import { commandDiscoveryOf, realResolver } from '../../embed/discovery/locate.ts';
 import { parsePeers } from '../../embed/discovery/peers.ts';
+import { NO_RESTORE_IN_PODS } from '../../embed/discovery/restore.ts';
 import { keepAlive, realClock } from '../../support/clock.ts';
 import { tlsFromSecret } from '../client/access.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
+import { sourceFailure } from './source-failure.ts';
 
 /** `lockd init`: creates the cluster of an application's embedded instances, or the successor of a lost one. */
 export async function init(settings: Settings): Promise<number> {
@@ -23,8 +27,12 @@ export async function init(settings: Settings): Promise<number> {
   // An unset shell variable must not turn a recovery into a plain init, which does not wait for old locks to expire.
   if (settings.sourceOf('replaces') !== undefined && (replaces ?? '') === '')
     throw usage('--replaces is empty: give the cluster ID that lockd status shows');
-  settings.refuseEmpty('pause');
+  settings.refuseEmpty('pause', 'from');
   const request = { pauseMs: settings.duration('pause'), force: settings.flag('force'), replaces };
+  const path = settings.text('from');
+  if (path !== undefined && peers.type === 'kubernetes') throw usage(NO_RESTORE_IN_PODS);
+  const backup =
+    path === undefined ? undefined : { path, source: await readSource(resolve(path)).catch(sourceFailure) };
   const release = keepAlive();
   try {
     const result = await initCluster(request, {
@@ -34,6 +42,7 @@ export async function init(settings: Settings): Promise<number> {
       notify: (message) => (settings.isJson ? printJson({ event: 'progress', message }) : print(message)),
       confirm: process.stdin.isTTY && !settings.isJson ? confirm : undefined,
       startupMs: STARTUP_MS,
+      backup,
     });
     const { clusterId, leader, already } = result;
     const outcome = already ? 'has already replaced the lost cluster' : 'was created';

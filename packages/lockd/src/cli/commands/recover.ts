@@ -24,6 +24,8 @@ import { sourceFailure } from './source-failure.ts';
 
 const ANSWER_TIMEOUT_MS = 2000;
 const COUNTDOWN_MS = 10_000;
+const NOT_FOR_EMBED =
+  'A recovery with --name serves only lockd start. For an application that calls embed() on several machines, use lockd init --from instead';
 
 interface Target {
   readonly name: string;
@@ -65,6 +67,7 @@ export async function recover(path: string, settings: Settings): Promise<number>
   if (!isForced) await refuseIfRunning(addresses, access);
 
   const pauseMs = givenPauseMs ?? pauseAfter(source.table);
+  if (target.name !== THIS_MACHINE && !settings.isJson) print(`${NOT_FOR_EMBED}.`);
   printLosses(path, source, pauseMs, settings);
   await countDown(pauseMs, settings);
   if (!isForced && pauseMs > 0) await refuseIfRunning(addresses, access);
@@ -107,7 +110,7 @@ function thisMachineTarget(settings: Settings): Target {
 }
 
 function targetOf(settings: Settings): Target {
-  const name = settings.required('name', 'n1');
+  const name = settings.required('name', `n1. ${NOT_FOR_EMBED}`);
   const dataDir = resolve(dataDirectory(settings.required('data-dir', `./data/${name}`)));
   const list = settings.required('initial-cluster', `${name}=HOST:PORT,…`);
   const members = parseInitialCluster(list);

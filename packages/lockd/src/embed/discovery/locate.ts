@@ -15,7 +15,7 @@ import type { Discover } from './prober.ts';
 /** To find its own address, an instance checks the routes to at most this many other instances. */
 const ROUTES_CHECKED = 8;
 
-/** Time limit of a command for finding out whether a listed name is its own machine. */
+/** Time limit for finding out whether a listed name is this machine's own. */
 const OWN_ENTRY_MS = 2000;
 
 /** A machine's view of the network. */
@@ -120,11 +120,7 @@ export function commandDiscoveryOf(
   clock: Pick<Clock, 'after'>,
 ): Discover {
   return async () => {
-    const addresses = await resolvePeers(peers, port, resolver);
-    const lookups = addresses.map(
-      async (address): Promise<Entry> => (await within(clock, OWN_ENTRY_MS, lookUp(address, resolver))) ?? { address },
-    );
-    const entries = await Promise.all(lookups);
+    const entries = await lookUpBriefly(await resolvePeers(peers, port, resolver), resolver, clock);
     const reachable = entries.map(async ({ address, ip }) => {
       if (!isAlias({ address, ip }) || (await resolver.isListening(address))) return address;
       const { host } = await chooseAmong(entries, address.port, resolver).catch(() => address);
@@ -132,6 +128,25 @@ export function commandDiscoveryOf(
     });
     return (await Promise.all(reachable)).map(clientUrlOf);
   };
+}
+
+/** Returns the listed names that resolve to loopback on this machine. */
+export async function aliasesAmong(
+  addresses: readonly HostPort[],
+  resolver: Resolver,
+  clock: Pick<Clock, 'after'>,
+): Promise<string[]> {
+  return (await lookUpBriefly(addresses, resolver, clock)).filter(isAlias).map(({ address }) => address.host);
+}
+
+function lookUpBriefly(
+  addresses: readonly HostPort[],
+  resolver: Resolver,
+  clock: Pick<Clock, 'after'>,
+): Promise<Entry[]> {
+  return Promise.all(
+    addresses.map(async (address) => (await within(clock, OWN_ENTRY_MS, lookUp(address, resolver))) ?? { address }),
+  );
 }
 
 /** Returns the `lockd init` command for these instances. */

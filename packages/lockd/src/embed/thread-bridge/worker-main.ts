@@ -31,6 +31,7 @@ invariant(port !== null, 'this file must be started by embed or createNode, as a
 const data = workerData as ThreadData;
 
 const post = (message: MessageFromServer): void => port.postMessage(message);
+const warn = (code: WarningCode, message: string): void => post({ type: 'warning', code, message });
 const log: Logger = data.isLogged
   ? loggerOf((level, message, fields) => post({ type: 'log', level, message, fields }))
   : silentLogger;
@@ -51,9 +52,11 @@ function discover(): Promise<Discovered> {
 async function open(server: ServerDescription): Promise<Server> {
   if (server.type === 'instance' && server.pod !== undefined) {
     const { startPodServer } = await import('../worker-thread/pod/pod-server.ts');
-    return startPodServer(server.configuration, server.pod, log, (code, message) =>
-      post({ type: 'warning', code, message }),
-    );
+    return startPodServer(server.configuration, server.pod, log, warn);
+  }
+  if (server.type === 'instance' && server.configuration.listId !== undefined) {
+    const { startListServer } = await import('../worker-thread/list/list-server.ts');
+    return startListServer(server.configuration, server.configuration.listId, log, warn);
   }
   if (server.type === 'instance') {
     const { Controller } = await import('../worker-thread/member/controller.ts');
@@ -100,14 +103,14 @@ function crashProbeIn(dataDir: string): CrashProbe {
   let hasWarned = false;
   return createCrashProbe(lifeSystem(dataDir), (error) => {
     const message = `this process hosts the node, and cannot check whether a process with onCrash: 'release' has ended: ${error.message}. Its locks stay held until its session expires`;
-    if (!hasWarned) post({ type: 'warning', code: 'LOCKD_NO_CRASH_PROOF', message });
+    if (!hasWarned) warn('LOCKD_NO_CRASH_PROOF', message);
     hasWarned = true;
   });
 }
 
 /** Ends the thread, because a graceful shutdown would write to another host's log. */
 function abandon(code: WarningCode, message: string): never {
-  post({ type: 'warning', code, message });
+  warn(code, message);
   throw new Error(message);
 }
 
@@ -119,7 +122,7 @@ function guardDirectory(dataDir: string, silence: Silence): Promise<() => void> 
   };
   const onWriteFailure = (error: Error): void => {
     const message = `cannot write the file heartbeat in ${dataDir} (${error.message}), so a second container could grant the same locks: run one container only`;
-    post({ type: 'warning', code: 'LOCKD_HEARTBEAT_FILE', message });
+    warn('LOCKD_HEARTBEAT_FILE', message);
   };
   const file = heartbeatFile(dataDir);
   return keptAlive(startHeartbeat({ ...silence, file, clock: realClock, id: randomUUID(), onLost, onWriteFailure }));

@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest';
 import { clusterOf } from '../../../src/embed/app-thread/cluster-api.ts';
 import type { Instance, InstanceReference, InstanceStatus } from '../../../src/embed/app-thread/shared-instance.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { hasEnded, processWarnings } from '../helpers.ts';
+import { hasEnded, including, processWarnings } from '../helpers.ts';
 
 function start(given: object = {}) {
   const clock = new FakeClock();
@@ -94,6 +94,18 @@ test('init() passes its options on, and creates nothing with invalid ones', asyn
     {},
     { pauseMs: 172_800_000, force: true, replaces: 'old' },
   ]);
+});
+
+test.each([
+  [true, ' ', 'must be the path'],
+  [true, 'missing.backup', 'does not exist'],
+  [true, import.meta.filename, 'is not a lockd backup'],
+  [undefined, 'locks.backup', 'no older copy of lockd'],
+])('init() creates nothing if `from` cannot be restored (case %#)', async (takesBackups, from, words) => {
+  const { cluster, instance } = start();
+  Object.assign(instance, { takesBackups });
+  await expect(cluster.init({ from })).rejects.toMatchObject({ code: 'LOCKD_INVALID', message: including(words) });
+  expect(instance.init).not.toHaveBeenCalled();
 });
 
 test.each(['the timer', 'settled()'])(

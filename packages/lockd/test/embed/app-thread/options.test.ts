@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
 import { type EmbedOptions, parseOptions } from '../../../src/embed/app-thread/options.ts';
 import { defaultFailureDomain } from '../../../src/embed/discovery/locate.ts';
+import { including, processWarnings } from '../helpers.ts';
 
 const secret = 'a'.repeat(32);
 const settingsOf = (options: object) => parseOptions({ secret, ...options } as EmbedOptions).settings;
@@ -177,4 +178,37 @@ test('minVoters is 1 or 3, also as text; one machine ignores it, and pods reject
   for (const value of [0, 2, 5, 'three', true, [3], Number.NaN]) expect(() => parsed(value)).toThrow('must be 1 or 3');
   expect(parsed(3, 'this-machine')).toBeUndefined();
   expect(() => parsed(3, 'kubernetes:app=shop')).toThrow('StatefulSet');
+});
+
+describe('autoInit', () => {
+  test('it implies minVoters: 3, and one machine ignores it', () => {
+    for (const minVoters of [undefined, '', 3])
+      expect(settingsOf({ peers: 'a,b,c', autoInit: true, minVoters })).toMatchObject({
+        autoInit: true,
+        node: { minVoters: 3 },
+      });
+    for (const [peers, autoInit] of [
+      ['this-machine', true],
+      ['dns:shop', false],
+      ['a,b,c', undefined],
+    ])
+      expect(settingsOf({ peers, autoInit })).toEqual(settingsOf({ peers }));
+  });
+
+  test.each([
+    [{ peers: 'a,b,b' }, /three or more addresses, but `peers` has 2.*lockd init/],
+    [{ peers: 'dns:shop' }, /DNS can omit a running cluster.*lockd init/],
+    [{ peers: () => ['a', 'b', 'c'] }, /a function can omit a running cluster.*lockd init/],
+    [{ peers: 'kubernetes:app=shop' }, /the pods create their cluster anyway/],
+    [{ minVoters: 1 }, /implies `minVoters: 3`/],
+    [{ autoInit: 'false' }, /must be true or false/],
+  ])('it is rejected with %j', (options, message) => {
+    expect(() => settingsOf({ peers: 'a,b,c', autoInit: true, ...options })).toThrow(message);
+  });
+
+  test.each(['autoinit', 'auto_init', 'init', 'bootstrap'])('the misspelling %s causes a warning', (name) => {
+    const warnings = processWarnings();
+    expect(settingsOf({ peers: 'a,b,c', [name]: true }).autoInit).toBeUndefined();
+    expect(warnings).toEqual([including('did you mean `autoInit`?')]);
+  });
 });

@@ -1,7 +1,6 @@
 /** What `peers: 'kubernetes:SELECTOR'` does in the application's thread, before an instance may start. */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { DEFAULT_SESSION_TTL_MS, durationMs, LIMITS } from '@lockd/client/protocol';
 import { formatHostPort } from '../../../config/addresses.ts';
 import { ConfigurationError } from '../../../config/config.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
@@ -11,7 +10,6 @@ import { ApiClient } from '../../kubernetes/api-client.ts';
 import { findOwnPod } from '../../kubernetes/own-pod.ts';
 import { failureDomainOf } from '../../kubernetes/pod.ts';
 import { readServiceAccount } from '../../kubernetes/service-account.ts';
-import { recordSessionTtl } from '../../kubernetes/session-ttls.ts';
 import type { PodConfiguration } from '../../worker-thread/pod/pod-server.ts';
 import { readRecord, recordOnce } from '../directory.ts';
 import type { InstanceSettings } from '../options.ts';
@@ -125,19 +123,5 @@ export class InPod {
   #foreign(writer: string): NodeStartError {
     const message = `${this.#settings.dataDir} was written by ${writer}, and could restart a voter that the other pods assume has stopped. With 'kubernetes:…', put \`dataDir\` on an emptyDir volume. With persistent volumes, use 'dns:NAME'`;
     return new NodeStartError('data-directory', message, undefined);
-  }
-}
-
-/**
- * Stores a client's `sessionTtl`, because a new cluster must wait that long for old sessions to expire. Ignores an
- * invalid value, which `connect` rejects.
- */
-export function noteSessionTtl(dataDir: string, given: unknown): void {
-  const ttlMs = durationMs(given === undefined || given === '' ? DEFAULT_SESSION_TTL_MS : given);
-  if (ttlMs === undefined || ttlMs < LIMITS.minTtlMs || ttlMs > LIMITS.maxTtlMs) return;
-  try {
-    recordSessionTtl(dataDir, ttlMs);
-  } catch (error) {
-    throw new NodeStartError('data-directory', `cannot write to ${dataDir} (${(error as Error).message})`, error);
   }
 }

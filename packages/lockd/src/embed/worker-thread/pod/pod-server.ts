@@ -1,9 +1,9 @@
 import { DEFAULT_SESSION_TTL_MS } from '@lockd/client/protocol';
 import { formatHostPort } from '../../../config/addresses.ts';
 import type { Logger } from '../../../support/log.ts';
+import { largestSessionTtlMs } from '../../discovery/session-ttls.ts';
 import { ApiClient } from '../../kubernetes/api-client.ts';
 import type { ServiceAccount } from '../../kubernetes/service-account.ts';
-import { largestSessionTtlMs } from '../../kubernetes/session-ttls.ts';
 import { type InstanceConfiguration, type InstanceServer, startInstanceServer } from '../member/instance-server.ts';
 import { openPodController, type PodEnvironment } from './pod-platform.ts';
 

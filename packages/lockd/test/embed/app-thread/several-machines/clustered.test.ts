@@ -117,6 +117,18 @@ const NODE = { name: 'leader', members: [], warnings: ['of both', 'of the leader
 const clientWith = (more = {}) => ({ session: 1, status: async () => NODE, ...more }) as unknown as LockClient;
 
 describe('starting', () => {
+  test.each([undefined, OWN])(
+    'with autoInit and the host %s, a name that is loopback here counts as listed',
+    async (host) => {
+      const [debian, other] = [new FakeMachine(), new FakeMachine()];
+      debian.names = { vm1: '127.0.1.1', vm2: REMOTE, vm3: REMOTE };
+      for (const machine of [debian, other]) await machine.embed({ peers: 'vm1,vm2,vm3', autoInit: true, host });
+      const [own, theirs] = [debian, other].map(({ startInstance }) => startInstance.mock.lastCall?.[0]);
+      expect(own?.fixedPeers).toEqual([OWN, 'vm2', 'vm3'].map(clientOf));
+      expect([own?.listId, theirs?.listId]).toEqual([expect.any(String), own?.listId]);
+    },
+  );
+
   test.each<[Partial<EmbedOptions>, object]>([
     [
       {},

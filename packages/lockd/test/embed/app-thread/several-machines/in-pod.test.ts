@@ -1,16 +1,15 @@
 import fs, { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DEFAULT_SESSION_TTL_MS } from '@lockd/client/protocol';
 import { neighbouringPorts } from '@lockd/testkit';
 import { expect, test, vi } from 'vitest';
 import { ConfigurationError } from '../../../../src/config/config.ts';
-import { InPod, noteSessionTtl } from '../../../../src/embed/app-thread/several-machines/in-pod.ts';
+import { InPod } from '../../../../src/embed/app-thread/several-machines/in-pod.ts';
 import { realResolver, resolvePeers } from '../../../../src/embed/discovery/locate.ts';
+import { largestSessionTtlMs } from '../../../../src/embed/discovery/session-ttls.ts';
 import { embed } from '../../../../src/embed/embed.ts';
 import { ApiClient } from '../../../../src/embed/kubernetes/api-client.ts';
 import type { Pod } from '../../../../src/embed/kubernetes/pod.ts';
 import { matchesSelector } from '../../../../src/embed/kubernetes/selector.ts';
-import { largestSessionTtlMs } from '../../../../src/embed/kubernetes/session-ttls.ts';
 import { ServerThread } from '../../../../src/embed/thread-bridge/server-thread.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { replaceBuiltin, temporaryDirectory } from '../../helpers.ts';
@@ -100,18 +99,6 @@ test("embed() records the client's session TTL, and starts a thread that knows i
   expect(start.mock.lastCall?.[0]).toMatchObject({
     pod: { selector: 'app=shop', account: { pod: { uid: SELF.uid } } },
   });
-});
-
-test('the default session TTL is recorded, an invalid one is not, and a failed write is an error', () => {
-  const dataDir = temporaryDirectory();
-  for (const invalid of ['x', 1, '9999h']) noteSessionTtl(dataDir, invalid);
-  expect(largestSessionTtlMs(dataDir)).toBeUndefined();
-  noteSessionTtl(dataDir, undefined);
-  expect(largestSessionTtlMs(dataDir)).toBe(DEFAULT_SESSION_TTL_MS);
-  const other = temporaryDirectory();
-  noteSessionTtl(other, '');
-  expect(largestSessionTtlMs(other)).toBe(DEFAULT_SESSION_TTL_MS);
-  expect(() => noteSessionTtl(join(dataDir, 'missing'), '5s')).toThrow('cannot write');
 });
 
 test('a command finds the pods of its selector, or reports that there are none', async () => {

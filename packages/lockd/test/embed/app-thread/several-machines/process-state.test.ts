@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest';
 import {
   awaitsHandover,
   initialState,
+  isGuessing,
   isLeaving,
   isReadyToExit,
   isSteady,
-  keepsChoosing,
   mustMove,
   nextState,
   type ProcessEvent,
@@ -33,6 +33,7 @@ const answer = (phase: Registration['phase'], wasLeaving = true): ProcessEvent =
   wasLeaving,
 });
 const chosen = (host: string, isGuess = true): ProcessEvent => ({ type: 'chosen', choice: { host, isGuess } });
+const checked = (isLocal: boolean): ProcessEvent => ({ type: 'host-checked', isLocal });
 const reported = (host: string, more: Partial<Report> = {}): ProcessEvent => ({
   type: 'reported',
   host,
@@ -96,13 +97,26 @@ test.each<[string, ProcessEvent[], boolean]>([
   expect(mustMove(after(...events))).toBe(expected);
 });
 
+describe('the machine loses a proven address', () => {
+  const proven = reported('a', { isAddressProven: true, reason: 'no leader' });
+  const lost = [chosen('a', false), proven, checked(false), proven];
+
+  test('the instance moves to the next choice, and says why meanwhile', () => {
+    expect([mustMove(after(...lost)), mustMove(after(...lost, chosen('b'), proven))]).toEqual([false, true]);
+    expect(problemOf(after(...lost))).toMatch(/^this machine no longer has the address a.*no leader$/);
+    const moved = after(...lost, chosen('b'), { type: 'hosting' }, reported('b', { isAddressProven: true }));
+    expect([mustMove(moved), isGuessing(moved), moved.host]).toEqual([false, false, 'b']);
+  });
+
+  test('the instance stays if the address returns first', () => {
+    const state = after(...lost, checked(true), chosen('b'), proven);
+    expect([mustMove(state), isGuessing(state), problemOf(state)]).toEqual([false, false, 'no leader']);
+  });
+});
+
 test('a process stops choosing at a proven address, and takes the instance over there', () => {
   const state = after(chosen('a'), reported('b', { isAddressProven: true }), { type: 'hosting' });
-  expect([keepsChoosing(after(chosen('a'), reported('b'))), keepsChoosing(state), state.host]).toEqual([
-    true,
-    false,
-    'b',
-  ]);
+  expect([isGuessing(after(chosen('a'), reported('b'))), isGuessing(state), state.host]).toEqual([true, false, 'b']);
 });
 
 test('the reason for an outage leads with a doubtful address', () => {
@@ -132,6 +146,11 @@ test.each<[string, (ProcessEvent | number)[], number]>([
   ['the pods stay blocked', [found('blocked')], 60_000],
   ['a creation begins late', [70_000, found('initializing')], 190_000],
   ['a leader appears', [1000, found('initializing'), 20_000, reported('a', { leader: 'b' })], 20_000],
+  [
+    'listed instances pause late',
+    [70_000, reported('a', { list: { id: '', sessionTtlMs: 0, isPausing: true } })],
+    190_000,
+  ],
   ['the secret is wrong', [1000, found('other-secret')], 1000],
 ])('for how much of the first 200 s default timeouts do not run, if %s', (_, steps, pausedMs) => {
   expect(pausedBetween(startupTimes(after(), 0), startupTimes(after(...steps), 200_000))).toBe(pausedMs);

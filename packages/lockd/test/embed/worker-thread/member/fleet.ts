@@ -12,6 +12,8 @@ import {
   isVoter,
   SUBPROTOCOL_CONTROL,
 } from '../../../../src/embed/discovery/protocol.ts';
+import type { Backup } from '../../../../src/embed/discovery/restore.ts';
+import { type ListEnvironment, openListController } from '../../../../src/embed/worker-thread/list/list-platform.ts';
 import { Controller, type ControllerEnvironment } from '../../../../src/embed/worker-thread/member/controller.ts';
 import type { MemberRecord, MemberStore } from '../../../../src/embed/worker-thread/member/member.ts';
 import { LATEST_LEVEL } from '../../../../src/lock-table/commands/levels.ts';
@@ -44,6 +46,12 @@ export class Fleet {
   /** The hosts that discovery returns. */
   readonly listed = new Set<string>();
   readonly blockedPeerPorts = new Set<string>();
+  /** Names that resolve to another host. */
+  readonly aliases = new Map<string, string>();
+  /** For a host, a control operation that its version does not know. */
+  readonly unknownOperations = new Map<string, string>();
+  /** The process warnings of the instances with `autoInit`. */
+  readonly warnings: string[] = [];
   readonly #operator = this.#partyAt('operator');
   /** The option of the instances that start from now on. */
   minVoters: 3 | undefined;
@@ -63,7 +71,34 @@ export class Fleet {
     return all as never;
   }
 
-  async start(host: string, volume: Volume = {}, more: Partial<ControllerEnvironment> = {}) {
+  /** Starts an instance with `autoInit`. */
+  startListed(
+    host: string,
+    peers: readonly string[],
+    volume: Volume = {},
+    given: Partial<ListEnvironment> = {},
+    more: Partial<ControllerEnvironment> = {},
+  ): Promise<Instance> {
+    const clients = peers.map(clientOf);
+    const list: ListEnvironment = {
+      id: peers.join(),
+      clients,
+      localClient: clientOf(host),
+      sessionTtlMs: () => 0,
+      warn: (code, message) => void this.warnings.push(`${code}: ${message}`),
+      ...given,
+    };
+    const fixed = { discover: async () => clients, hasFixedPeers: true, ...more };
+    this.minVoters = 3;
+    return this.start(host, volume, fixed, (environment) => openListController(environment, list));
+  }
+
+  async start(
+    host: string,
+    volume: Volume = {},
+    more: Partial<ControllerEnvironment> = {},
+    open = (environment: ControllerEnvironment) => Controller.open(environment),
+  ) {
     const party = this.#partyAt(host);
     const { clock, dial } = this.#dialerOf(party);
     const changes: string[] = [];
@@ -90,7 +125,7 @@ export class Fleet {
       },
       ...more,
     };
-    const controller = await Controller.open(environment);
+    const controller = await open(environment);
     const listening = { ...party, choose: (offered: readonly string[]) => offered[0] ?? '' };
     this.internet.listen(`${host}:7201`, { ...listening, onSocket: (socket) => controller.acceptPeer(socket) });
     this.internet.listen(`${host}:7101`, {
@@ -133,11 +168,14 @@ export class Fleet {
       }
   }
 
-  init(request: InitRequest = {}, hosts = [...this.listed]): Promise<InitResult> {
+  init(request: InitRequest = {}, hosts = [...this.listed], backup?: Backup): Promise<InitResult> {
     const discover = async () => hosts.map(clientOf);
     this.initLines = [];
     const notify = (line: string): void => void this.initLines.push(line);
-    return this.finish(initCluster(request, { ...this.#dialerOf(this.#operator), discover, notify }));
+    return this.finish(
+      initCluster(request, { ...this.#dialerOf(this.#operator), discover, notify, backup }),
+      backup && 70_000,
+    );
   }
 
   control(host: string): ControlConnection {
@@ -179,7 +217,14 @@ export class Fleet {
   }
 
   #dial(from: Party, address: string, subprotocol: string) {
-    return this.internet.dial(from, hostOf(address), address, [subprotocol]);
+    const host = this.aliases.get(hostOf(address)) ?? hostOf(address);
+    const socket = this.internet.dial(from, host, address.replace(hostOf(address), host), [subprotocol]);
+    const unknown = this.unknownOperations.get(host);
+    if (unknown !== undefined && subprotocol === SUBPROTOCOL_CONTROL) {
+      const send = socket.send.bind(socket);
+      socket.send = (frame) => send(String(frame).replace(`"${unknown}"`, '"unknown"'));
+    }
+    return socket;
   }
 
   #dialerOf(party: Party): Dialer & { clock: Clock } {

@@ -10,8 +10,8 @@ import { isDirectoryLocked } from '../../../../src/embed/app-thread/host-electio
 import { ControlConnection, unreachableAfter } from '../../../../src/embed/discovery/control-connection.ts';
 import { dialControl } from '../../../../src/embed/discovery/dial.ts';
 import { hostIn, readDirectoryId, renewDirectoryId } from '../../../../src/embed/discovery/directory-id.ts';
+import { recordSessionTtl } from '../../../../src/embed/discovery/session-ttls.ts';
 import { ApiClient } from '../../../../src/embed/kubernetes/api-client.ts';
-import { recordSessionTtl } from '../../../../src/embed/kubernetes/session-ttls.ts';
 import { Controller } from '../../../../src/embed/worker-thread/member/controller.ts';
 import {
   type InstanceConfiguration,

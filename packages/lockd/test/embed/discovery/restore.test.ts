@@ -1,0 +1,112 @@
+import { describe, expect, test } from 'vitest';
+import type { Backup } from '../../../src/embed/discovery/restore.ts';
+import { including } from '../helpers.ts';
+import { report } from '../kubernetes/examples.ts';
+import { Fleet, type Instance } from '../worker-thread/member/fleet.ts';
+
+const NOW = { pauseMs: 0 };
+
+/** Returns the state of a cluster on a, b and c, which has stopped unless `isRunning`. */
+async function backedUp(isRunning = false) {
+  const fleet = new Fleet();
+  const old = await fleet.cluster('a', 'b', 'c');
+  const { cluster } = old[0].report();
+  const copy = await fleet.start('copy', {}, { discover: async () => [] });
+  copy.volume.member = fleet.copy(old[0].volume, 'files').member;
+  const source = (await fleet.finish(copy.store.readLog())) ?? expect.unreachable('no log');
+  for (const { kill } of isRunning ? [copy] : [copy, ...old]) kill();
+  const backup: Backup = { path: 'locks.backup', source };
+  return { fleet, old, cluster, backup };
+}
+
+const clusterOf = ({ report: read }: Instance) => read().cluster;
+
+describe('lockd init --from', () => {
+  test('it waits a minute, and creates a successor with higher fencing tokens (guarantee 2)', async () => {
+    const { fleet, cluster, backup } = await backedUp();
+    const all = [await fleet.start('d'), await fleet.start('e')];
+    const startedUs = fleet.time.nowUs;
+    await fleet.init({}, undefined, backup);
+    expect(fleet.time.nowUs - startedUs).toBeGreaterThan(60_000_000);
+    await fleet.ready(...all);
+    expect(clusterOf(all[1] as Instance)).toMatchObject({ family: cluster?.family, replaces: cluster?.id });
+    expect(clusterOf(all[1] as Instance)?.firstIndex).toBeGreaterThan(backup.source.index);
+    expect(fleet.initLines).toEqual([
+      including('Restoring locks.backup'),
+      including('Kept: 0'),
+      including('Assumption'),
+      including('Waiting 60 s'),
+    ]);
+  });
+
+  test("with autoInit, the cluster gets the list's family, which clients of an empty cluster know", async () => {
+    const { fleet, backup } = await backedUp();
+    const only = await fleet.startListed('a', ['a', 'b', 'd']);
+    await fleet.init({ ...NOW, force: true }, ['a', 'b', 'd'], backup);
+    expect(clusterOf(only)?.family).toBe(only.report().list?.id);
+  });
+
+  test('it is refused beside a running cluster, whether or not discovery lists that, even with --force', async () => {
+    const { fleet, backup } = await backedUp(true);
+    const fresh = await fleet.start('d', {}, { discover: async () => [] });
+    fleet.listed.delete('d');
+    const forced = { ...NOW, force: true };
+    await expect(fleet.init(forced, ['a'], backup)).rejects.toThrow(/has a leader.*first stop all instances/);
+    await expect(fleet.init(forced, ['d'], backup)).rejects.toThrow(/is a member in the backup, and still runs/);
+    expect(clusterOf(fresh)).toBeNull();
+  });
+
+  test('with --replaces, it names the surviving log that it does not use', async () => {
+    const { fleet, old, cluster, backup } = await backedUp();
+    const survivor = await fleet.start('a', old[0].volume);
+    await fleet.time.pass(5000);
+    await expect(fleet.init(NOW, undefined, backup)).rejects.toThrow(`--replaces ${cluster?.id}`);
+    const request = { ...NOW, replaces: cluster?.id, force: true };
+    await fleet.init(request, undefined, backup);
+    expect(fleet.initLines).toContainEqual(including('Not used: the log of a:7101'));
+    expect(fleet.initLines).not.toContainEqual(including('Recovering from'));
+    expect(survivor.changes).toEqual(['create']);
+
+    expect((await fleet.init(request, undefined, backup)).already).toBe(true);
+    expect(fleet.initLines).toEqual([including('locks.backup was not used')]);
+  });
+
+  test('an instance before 0.9.0, which would create an empty cluster, is never chosen', async () => {
+    const { fleet, backup } = await backedUp();
+    const old = await fleet.start('d');
+    fleet.unknownOperations.set('d', 'upload');
+    await expect(fleet.init(NOW, undefined, backup)).rejects.toThrow('At least one needs lockd 0.9');
+    await fleet.start('e');
+    expect((await fleet.init(NOW, undefined, backup)).leader).toBe('e:7101');
+    await fleet.ready(old);
+  });
+
+  test('pods are refused with the reason', async () => {
+    const { fleet, backup } = await backedUp();
+    const { pod } = report('d');
+    const platform = {
+      start() {},
+      stop() {},
+      isLeaving: false,
+      accepts: () => true,
+      amend: (own: ReturnType<typeof report>) => ({ ...own, pod }),
+    };
+    await fleet.start('d', {}, { platform });
+    await expect(fleet.init(NOW, undefined, backup)).rejects.toThrow('a backup cannot be restored');
+  });
+
+  test('an upload that is incomplete, or from another connection, creates nothing', async () => {
+    const fleet = new Fleet();
+    const instance = await fleet.start('a');
+    const connection = fleet.control('a');
+    await fleet.finish(connection.request('reserve', {}));
+    expect(await fleet.ask('a', 'upload', { content: '' })).toMatchObject({ reason: 'not-reserved' });
+    await fleet.finish(connection.request('upload', { content: '' }));
+    const backup = { index: 1, term: 1, clusterId: 'old', madeMs: undefined };
+    const args = { replaces: undefined, family: undefined, above: 0, origin: undefined, backup };
+    expect(await fleet.finish(connection.request('bootstrap', args))).toMatchObject({
+      message: 'the snapshot is incomplete',
+    });
+    expect(instance.changes).toEqual([]);
+  });
+});

@@ -1,0 +1,233 @@
+// Follows the manual on machines with addresses of their own, with the packed archive.
+
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { root } from '../../scripts/lib/root.mjs';
+import { until } from '../../tools/testkit/index.js';
+import { archive } from './archive.ts';
+import { machines, whyNoMachines } from './machines.mjs';
+
+/** Only guards against a hang. */
+const HANG_MS = 400_000;
+const SECRET = '6f1c9a0be3d74258'.repeat(4);
+const IS_FULL = process.env.FULL_TESTS === '1';
+const RECORDS = IS_FULL ? 100_000 : 1000;
+
+let project;
+
+beforeAll(() => {
+  project = mkdtempSync(join(tmpdir(), 'lockd-machines-'));
+  const modules = join(project, 'node_modules');
+  mkdirSync(join(modules, '.bin'), { recursive: true });
+  execFileSync('tar', ['-xzf', archive, '-C', modules]);
+  renameSync(join(modules, 'package'), join(modules, 'lockd'));
+  const { bin } = JSON.parse(readFileSync(join(modules, 'lockd/package.json'), 'utf8'));
+  symlinkSync(join(modules, 'lockd', bin.lockd), join(modules, '.bin/lockd'));
+  copyFileSync(new URL('three-machines-app.mjs', import.meta.url), join(project, 'app.mjs'));
+});
+afterAll(() => rmSync(project, { recursive: true, force: true }));
+beforeEach(({ skip }) => {
+  const problem = whyNoMachines();
+  skip(problem !== undefined, problem);
+});
+
+/** Returns the first code block of a page after these words. */
+function blockAfter(page, words) {
+  const text = readFileSync(join(root, page), 'utf8');
+  expect(text).toContain(words);
+  return /^```\w+\n(.*?)^```$/ms.exec(text.slice(text.indexOf(words)))[1];
+}
+
+const addressesOf = (numbers) => numbers.map((number) => `10.0.0.${number}`);
+
+/** Four machines, of which `listed` run the application. */
+async function fleetOf(context) {
+  const run = await machines(context, 4);
+  const disks = mkdtempSync(join(project, 'disks-'));
+  const apps = new Map();
+  const fleet = {
+    listed: [1, 2, 3],
+    backup: join(disks, 'locks.backup'),
+    diskOf: (machine) => join(disks, `${machine}`),
+    run: (machine, command, stdio) =>
+      run(machine, command, {
+        cwd: project,
+        env: {
+          LOCKD_SECRET: SECRET,
+          LOCKD_PEERS: addressesOf(fleet.listed).join(),
+          XDG_STATE_HOME: fleet.diskOf(machine),
+        },
+        stdio,
+      }),
+    async shell(machine, script) {
+      const shell = fleet.run(machine, ['sh', '-ec', script.replaceAll('locks.backup', fleet.backup)]);
+      return { code: await shell.ended(HANG_MS), output: shell.stdout + shell.stderr };
+    },
+    async start(machine, options) {
+      const given = JSON.stringify(machine === 0 ? options : { peers: addressesOf(fleet.listed), ...options });
+      const app = fleet.run(machine, [process.execPath, 'app.mjs', given], ['ignore', 'pipe', 'pipe', 'ipc']);
+      await app.event('ready', HANG_MS);
+      const exited = app.exited.then(() => [{ error: `the process has exited: ${app.stderr}` }]);
+      app.call = async (...command) => {
+        app.child.send(command);
+        const [{ value, error }] = await Promise.race([once(app.child, 'message'), exited]);
+        if (error !== undefined) throw new Error(error);
+        return value;
+      };
+      apps.set(machine, app);
+      return app;
+    },
+    startAll: (options, numbers = fleet.listed) => Promise.all(numbers.map((machine) => fleet.start(machine, options))),
+    stop: (machine) => apps.get(machine).stop(0),
+    /** Returns the folder to which the disks were moved. */
+    async loseDisks() {
+      await Promise.all(fleet.listed.map(fleet.stop));
+      const old = mkdtempSync(join(disks, 'old-'));
+      for (const machine of fleet.listed) renameSync(fleet.diskOf(machine), join(old, `${machine}`));
+      return old;
+    },
+    async untilSafe() {
+      const voters = async () => {
+        const { state, node } = await apps.get(fleet.listed[0]).call('status');
+        const members = state === 'ready' ? node.members : [];
+        return members.filter(({ role }) => role === 'voter').map(({ client }) => new URL(client).hostname);
+      };
+      const areReady = async () =>
+        (await Promise.all(fleet.listed.map((each) => apps.get(each).call('status')))).every(
+          ({ state }) => state === 'ready',
+        );
+      const wanted = addressesOf(fleet.listed).join();
+      await until(
+        'three voters',
+        async () => (await areReady()) && (await voters()).sort().join() === wanted,
+        HANG_MS,
+        200,
+      );
+    },
+  };
+  return fleet;
+}
+
+/** Runs one of the manual's commands for a restore. No lock is held, so it skips the pause. */
+async function restore(fleet, words, source = 'locks.backup') {
+  const command = blockAfter('docs/operate/backup.md', words).trim().replace('locks.backup', source);
+  const { code, output } = await fleet.shell(fleet.listed[0], `${command} --pause 0`);
+  expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/Kept: \d+ records.*was created/s) });
+}
+
+async function withRecords(fleet, app) {
+  await fleet.untilSafe();
+  const outside = await fleet.start(0, {
+    endpoints: addressesOf([1, 2, 3, 4]).map((host) => `wss://${host}:7101`),
+    sessionTtl: '5s',
+  });
+  expect(await app.call('jobs', RECORDS)).toBe(RECORDS);
+  await app.call('leaveState');
+  expect((await fleet.shell(1, 'node_modules/.bin/lockd backup locks.backup')).code).toBe(0);
+  return outside;
+}
+
+async function expectRestored(fleet, outside, lastToken) {
+  await fleet.untilSafe();
+  expect(await outside.call('token')).toBeGreaterThan(lastToken);
+  expect(await outside.call('state')).toMatchObject({
+    isKeyedReserved: true,
+    schedules: [{ name: 'report', pausedBy: 'pauseSchedule()' }],
+  });
+  expect(await outside.call('jobs', RECORDS + 1)).toBe(1);
+}
+
+describe.concurrent('three machines', { timeout: 3 * HANG_MS }, () => {
+  test("the README's program gets a lock on each, without a command", async (context) => {
+    const fleet = await fleetOf(context);
+    writeFileSync(join(project, 'readme.mjs'), blockAfter('README.md', 'three-machines.test.mjs'));
+    const start = (machine) => fleet.run(machine, [process.execPath, 'readme.mjs']);
+    const apps = [start(3), start(1)];
+    await until('the first warning', () => apps[0].stderr.includes('LOCKD_NO_QUORUM'), HANG_MS);
+    expect(apps[0].stderr).toMatch(/10\.0\.0\.2:7101 \(.*\) cannot be reached/);
+    expect(apps.map(({ stdout }) => stdout)).toEqual(['', '']);
+
+    apps.push(start(2));
+    await until(
+      'three locks',
+      () => apps.every(({ stdout }) => stdout.includes('booking with fencing token')),
+      HANG_MS,
+    );
+    await until('the warnings', () => apps.every(({ stderr }) => stderr.includes('LOCKD_NEW_CLUSTER')), HANG_MS);
+    expect(new Set(apps.map(({ stderr }) => /cluster (\S+) was created/.exec(stderr)[1])).size).toBe(1);
+    expect(apps.map(({ stderr }) => stderr).join()).not.toContain('lockd init');
+  });
+
+  test('without autoInit, a backup is restored, and a file that is none changes nothing', async (context) => {
+    const fleet = await fleetOf(context);
+    const [first] = await fleet.startAll({ minVoters: 3 });
+    expect((await fleet.shell(1, blockAfter('docs/deploy/vms.md', '### Without a fixed list'))).code).toBe(0);
+    const outside = await withRecords(fleet, first);
+    const lastToken = await outside.call('token');
+
+    await fleet.loseDisks();
+    const [again] = await fleet.startAll({ minVoters: 3 });
+    const damaged = readFileSync(fleet.backup);
+    damaged[damaged.length - 20] ^= 1;
+    writeFileSync(`${fleet.backup}.damaged`, damaged);
+    for (const [file, words] of [
+      ['locks.backup.damaged', 'is damaged'],
+      ['app.mjs', 'is not a lockd backup'],
+    ])
+      expect(await fleet.shell(1, `node_modules/.bin/lockd init --from ${file}`)).toEqual({
+        code: 73,
+        output: expect.stringContaining(words),
+      });
+    expect((await again.call('status')).clusterId).toBeNull();
+    await restore(fleet, '**Without `autoInit`,**');
+    await expectRestored(fleet, outside, lastToken);
+  });
+
+  test.for(IS_FULL ? ['a backup', 'an old directory'] : ['a backup'])(
+    'with autoInit, %s replaces an empty cluster, although the list has changed',
+    async (source, context) => {
+      const fleet = await fleetOf(context);
+      const autoInit = { autoInit: true };
+      const outside = await withRecords(fleet, (await fleet.startAll(autoInit))[0]);
+
+      fleet.listed = [1, 2, 4];
+      await (await fleet.start(4, autoInit)).call('token');
+      await fleet.stop(3);
+      for (const machine of [1, 2]) {
+        await fleet.untilSafe();
+        await fleet.stop(machine);
+        await fleet.start(machine, autoInit);
+      }
+      await fleet.untilSafe();
+      await outside.call('token');
+
+      const old = await fleet.loseDisks();
+      await fleet.startAll(autoInit);
+      await fleet.untilSafe();
+      const lastToken = await outside.call('token');
+
+      await fleet.loseDisks();
+      await fleet.start(1, autoInit);
+      await restore(
+        fleet,
+        '**With `autoInit`,**',
+        source === 'a backup' ? undefined : `${old}/1/lockd/cluster-7101/member`,
+      );
+      await fleet.startAll(autoInit, [2, 4]);
+      await expectRestored(fleet, outside, lastToken);
+    },
+  );
+});
