@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { Fleet } from '../../src/sim/embedded/fleet.ts';
+import { LISTED_BEGINNINGS, LISTED_SCENARIOS } from '../../src/sim/embedded/listed.ts';
 import { splitByClone } from '../../src/sim/embedded/machines.ts';
 import { SHORT_PAUSE_MS } from '../../src/sim/embedded/operator.ts';
 import type { Pod } from '../../src/sim/embedded/pod.ts';
@@ -8,10 +9,13 @@ import { BEGINNINGS, SCENARIOS } from '../../src/sim/embedded/scenarios.ts';
 import { runOf, simulateEmbedded } from '../../src/sim/embedded/simulation.ts';
 import { runOnce } from '../../src/sim/world/run.ts';
 
-const beginnings = Object.keys(BEGINNINGS);
+function pairs(scenarios: object, beginnings: object) {
+  const names = Object.keys(beginnings);
+  return Object.keys(scenarios).map((name, at) => [name, names[at % names.length] as string] as const);
+}
 
 // The bugs that `planted/bugs/autopilot.ts` injects on purpose verify that this simulation's checks can fail.
-test.for(Object.keys(SCENARIOS).map((name, at) => [name, beginnings[at % beginnings.length] as string] as const))(
+test.for([...pairs(SCENARIOS, BEGINNINGS), ...pairs(LISTED_SCENARIOS, LISTED_BEGINNINGS)])(
   'simulated embedded instances recover from the fault "%s" after the bootstrap scenario "%s"',
   { timeout: 240_000 },
   async (faults) => {

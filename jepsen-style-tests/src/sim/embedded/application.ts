@@ -95,7 +95,7 @@ export class Application {
   }
 
   async #run(): Promise<void> {
-    const { host, peers: listed, startup, minVoters } = this.#setup;
+    const { host, peers: listed, startup, minVoters, autoInit } = this.#setup;
     const peers: ClusterPeers = listed
       ? { type: 'list', addresses: listed.map((each) => ({ host: each, port: PORT })) }
       : { type: 'dns', name: 'shop' };
@@ -108,6 +108,7 @@ export class Application {
       host: listed ? undefined : host,
       port: PORT,
       node: { failureDomain: undefined, minVoters },
+      autoInit: autoInit === true || undefined,
     };
     this.#instance = await Clustered.start(settings, peers, this.#machine());
     const { transport } = this.#instance.target;

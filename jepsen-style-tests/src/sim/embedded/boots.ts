@@ -1,8 +1,9 @@
 import { InitError } from 'lockd/service';
 import { expectThat } from '../world/violation.ts';
 import type { Application } from './application.ts';
+import { clientUrlAt } from './context.ts';
 import type { Fleet, Scenario } from './fleet.ts';
-import { nameOf } from './network.ts';
+import { nameOf, otherAddressOf } from './network.ts';
 import { SHORT_PAUSE_MS } from './operator.ts';
 import type { Pod } from './pod.ts';
 
@@ -46,6 +47,37 @@ async function bootBefore(late: 'DNS' | 'interface', fleet: Fleet): Promise<void
 export const BOOT_SCENARIOS: Readonly<Record<string, Scenario>> = {
   'boot before DNS': { mayLoseLocks: true, run: (fleet) => bootBefore('DNS', fleet) },
   'boot before the interface': { mayLoseLocks: true, run: (fleet) => bootBefore('interface', fleet) },
+
+  'a running machine gets another address': {
+    instances: 3,
+    mayLoseLocks: true,
+    async run(fleet) {
+      const { chance, context, pods } = fleet;
+      const { internet } = context;
+      const peers = pods.map(({ host }) => nameOf(host));
+      await withList(fleet, pods, async () => {
+        const old = chance.pick(pods);
+        const { host, volume, domain } = old;
+        old.kill();
+        if (chance.oneIn(2)) internet.debian.add(host);
+        const pod = fleet.start({ host, volume, domain, peers, processes: chance.between(1, 2) });
+        for (const address of [otherAddressOf(host), host]) {
+          await fleet.heal();
+          internet.removeInterface(host);
+          await fleet.pass(chance.pick([0, 2000, 20_000]));
+          internet.renumbered[address === host ? 'delete' : 'add'](host);
+          internet.mendAll();
+          await fleet.until(
+            `a move to ${address}`,
+            25_000,
+            () => pod.controller?.report().client === clientUrlAt(address),
+          );
+        }
+        await fleet.heal();
+        await fleet.expectGrants(fleet.pods);
+      });
+    },
+  },
 
   'the only voter is restored': {
     mayLoseLocks: true,

@@ -34,6 +34,8 @@ export interface PodSetup {
   /** The `failureDomain` option of `embed()`. */
   readonly domain?: string | undefined;
   readonly minVoters?: 3 | undefined;
+  /** Needs `peers`. */
+  readonly autoInit?: boolean | undefined;
   /** The error of the node's wall clock. Default: 0. */
   readonly wallOffsetMs?: number | undefined;
   /**

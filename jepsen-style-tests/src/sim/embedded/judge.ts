@@ -63,6 +63,9 @@ export class Judge {
    */
   hasTwinEntries = false;
   awaitsCorruptionCheck = false;
+  /** The state that `lockd init --from` is restoring. */
+  backup: Cluster['source'];
+  onFounded: ((record: MemberRecord) => void) | undefined;
   #isForked = false;
   /** Fingerprints of the entries that were applied while a member may vote twice, by index and term. */
   #forkEntries: Map<string, number> | undefined;
@@ -134,7 +137,9 @@ export class Judge {
   }
 
   founded({ name, cluster: record }: MemberRecord, source: Cluster['source']): void {
-    const { confirmedUs } = this;
+    const { confirmedUs, backup } = this;
+    this.backup = undefined;
+    this.onFounded?.({ name, cluster: record });
     const newest = this.clusters.at(-1);
     if (newest !== undefined) {
       if (record.replaces === null && !this.isDataLost) this.fail('two clusters', `${record.id} is the second`);
@@ -146,7 +151,7 @@ export class Judge {
     }
     this.clusters.push({
       record,
-      source,
+      source: backup ?? source,
       lastIndex: record.firstIndex,
       configuration: { voters: [name as NodeId], outgoing: [] },
       configurationIndex: 0,

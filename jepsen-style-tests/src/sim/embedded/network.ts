@@ -12,6 +12,9 @@ export const nameOf = (machine: string): string => `${machine}.test`;
 /** Returns the address of a machine's default route, at which a firewall drops the connections of other machines. */
 const publicAddressOf = (machine: string): string => `public-${machine}`;
 
+/** Returns the private address that a machine has while it is `renumbered`. */
+export const otherAddressOf = (machine: string): string => `other-${machine}`;
+
 type Group = (host: string) => boolean;
 
 /** The network between the instances, with partitions that the checks can query, and firewalls. */
@@ -22,6 +25,8 @@ export class Network extends Internet {
   readonly debian: Set<string> = new Set();
   /** Machines that cannot resolve names yet. */
   readonly withoutDns: Set<string> = new Set();
+  /** Machines that have another private address than usual, to which their name resolves. */
+  readonly renumbered: Set<string> = new Set();
   /** The number of connections that were accepted from other machines. */
   connections = 0;
   readonly #withoutInterface = new Set<string>();
@@ -70,7 +75,8 @@ export class Network extends Internet {
   }
 
   resolverOf(machine: string): Resolver {
-    const own = (): string => (this.#withoutInterface.has(machine) ? publicAddressOf(machine) : machine);
+    const own = (): string =>
+      this.#withoutInterface.has(machine) ? publicAddressOf(machine) : this.#addressOf(machine);
     return {
       addressesOf: async (name) => {
         const host = this.#resolve(machine, name);
@@ -99,8 +105,10 @@ export class Network extends Internet {
     const [name = '', port] = address.replace(/^wss?:\/\//, '').split(':');
     const host = this.#resolve(from.host, name);
     const isLocal = host === OWN_LOOPBACK || host === publicAddressOf(from.host);
-    const isDropped = host.startsWith(publicAddressOf('')) || (port === '7201' && this.blockedPeerPorts.has(host));
-    const to = isLocal ? from.host : isDropped ? NOWHERE : host;
+    const machine = host.replace(otherAddressOf(''), '');
+    const isGone = host !== this.#addressOf(machine) || host.startsWith(publicAddressOf(''));
+    const isDropped = isGone || (port === '7201' && this.blockedPeerPorts.has(host));
+    const to = isLocal ? from.host : isDropped ? NOWHERE : machine;
     this.wentDark(NOWHERE);
     return super.dial(from, to, `${to} ${host}:${port}`, offered);
   }
@@ -108,7 +116,11 @@ export class Network extends Internet {
   #resolve(machine: string, name: string): string {
     if (!name.endsWith(nameOf(''))) return name;
     if (name === nameOf(machine) && this.debian.has(machine)) return OWN_LOOPBACK;
-    return this.withoutDns.has(machine) ? NOWHERE : name.slice(0, -nameOf('').length);
+    return this.withoutDns.has(machine) ? NOWHERE : this.#addressOf(name.slice(0, -nameOf('').length));
+  }
+
+  #addressOf(machine: string): string {
+    return this.renumbered.has(machine) ? otherAddressOf(machine) : machine;
   }
 
   #separate(group: Group, host: string): void {

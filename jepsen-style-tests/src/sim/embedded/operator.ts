@@ -1,5 +1,6 @@
 import { SimulatedProcess } from '@lockd/raft/testing';
 import { InitError, type InitRequest, type InitResult, initCluster } from 'lockd/service';
+import type { Backup } from 'lockd/simulator';
 import { Violation } from '../world/violation.ts';
 import { dialerOf, POD_TTL_MS } from './context.ts';
 import type { Fleet } from './fleet.ts';
@@ -39,7 +40,7 @@ export class Operator {
    * Starts `lockd init` on the machine of `pod`, with a current list of the instances. Without `pod`, it runs on a
    * machine of its own, whose DNS answers may be stale, but are never partial.
    */
-  beginInit(request: InitRequest, pod?: Pod): InitRun {
+  beginInit(request: InitRequest, pod?: Pod, backup?: Backup): InitRun {
     const { chance, context } = this.#fleet;
     const { world, trace, internet, dns, judge } = context;
     const name = `op${++this.#runs}`;
@@ -65,7 +66,7 @@ export class Operator {
     process.arrive(() => {
       world.touch();
       const discover = async (): Promise<readonly string[]> => (pod === undefined ? dns.cached() : dns.current);
-      initCluster(request, { ...dialer, notify, discover }).then(finish, finish);
+      initCluster(request, { ...dialer, notify, discover, backup }).then(finish, finish);
     });
     this.#last = run;
     return run;

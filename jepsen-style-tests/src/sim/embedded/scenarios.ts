@@ -3,6 +3,7 @@ import { expectThat } from '../world/violation.ts';
 import { BOOT_SCENARIOS } from './boots.ts';
 import type { Fleet, Scenario } from './fleet.ts';
 import { FULL_CLUSTER_SCENARIOS, LARGE_FLEET_SCENARIOS } from './large-fleets.ts';
+import { LISTED_BEGINNINGS, LISTED_SCENARIOS } from './listed.ts';
 import { MACHINE_SCENARIOS } from './machines.ts';
 import { SHORT_PAUSE_MS } from './operator.ts';
 import type { Pod } from './pod.ts';
@@ -289,6 +290,8 @@ export const EMBEDDED_FAULTS: readonly string[] = Object.keys({
   ...BEGINNINGS,
   ...SCENARIOS,
   ...LARGE_FLEET_SCENARIOS,
+  ...LISTED_BEGINNINGS,
+  ...LISTED_SCENARIOS,
 });
 
 /** Starts a new instance on the disk of each of `pods`, in random order. Their addresses may change. */

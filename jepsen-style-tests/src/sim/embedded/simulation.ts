@@ -3,14 +3,23 @@ import { type Run, runOnce } from '../world/run.ts';
 import { Violation } from '../world/violation.ts';
 import { Fleet, type Scenario } from './fleet.ts';
 import { LARGE_FLEET_SCENARIOS } from './large-fleets.ts';
+import { LISTED_BEGINNINGS, LISTED_SCENARIOS, ListedFleet } from './listed.ts';
 import { BEGINNINGS, SCENARIOS } from './scenarios.ts';
 
-/** Simulates applications that call `embed()`: bootstraps a cluster, then runs two random scenarios on it. */
+/**
+ * Simulates applications that call `embed()`: bootstraps a cluster, then runs two random scenarios on it. Every fifth
+ * seed has machines with `autoInit`.
+ */
 export function simulateEmbedded(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
-  const isLarge = request.faults?.some((name) => name in LARGE_FLEET_SCENARIOS) === true;
+  const { seed, faults = [] } = request;
+  const isListed =
+    faults.length === 0 ? seed % 5 === 0 : faults.some((name) => name in LISTED_BEGINNINGS || name in LISTED_SCENARIOS);
+  const isLarge = faults.some((name) => name in LARGE_FLEET_SCENARIOS);
   const scenarios = isLarge ? { ...SCENARIOS, ...LARGE_FLEET_SCENARIOS } : SCENARIOS;
   return runOnce(request, print, { nodes: 3, clients: 1, restless: [] }, (parts) =>
-    runOf(request, new Fleet(request.seed, parts), BEGINNINGS, scenarios, 2),
+    isListed
+      ? runOf(request, new ListedFleet(seed, parts), LISTED_BEGINNINGS, LISTED_SCENARIOS, 2)
+      : runOf(request, new Fleet(seed, parts), BEGINNINGS, scenarios, 2),
   );
 }
 
