@@ -471,9 +471,9 @@ describe('after a broken connection', () => {
     expect(cluster.sent('acquire')).toHaveLength(0);
   });
 
-  test('after a reconnect, the client checks its 2,500 locks in growing batches, so that a new acquire need not wait for all', async () => {
+  test('after a reconnect, the client checks its 5,000 locks in growing rounds, so that a new acquire need not wait for all', async () => {
     const { world, cluster, client } = await connected();
-    const names = Array.from({ length: 2500 }, (_, i) => `k${i}`);
+    const names = Array.from({ length: 5000 }, (_, i) => `k${i}`);
     const acquired = Promise.all(names.map((name) => client.acquire(name)));
     await world.settle();
     const locks = await acquired;
@@ -481,11 +481,19 @@ describe('after a broken connection', () => {
     cluster.breakConnections();
     const acquiring = outcome(client.acquire('behind'));
     await world.settle();
-    const asked = cluster.sent('ask').map((message) => message[2].length);
-    expect(asked).toEqual([64, 128, 256, 512, 1000, 540]);
-    // No frame has two `ask` queries, and the new acquire is sent in the same frame as the first one.
-    const perFrame = cluster.frames.map(({ messages }) => messages.filter((message) => message[0] === 'ask').length);
-    expect(Math.max(...perFrame)).toBe(1);
+    const rounds = cluster.frames.map(({ messages }) =>
+      messages.flatMap((message) => (message[0] === 'ask' ? message[2].length : [])),
+    );
+    // No renewal counts until the last round, so their number must not grow in proportion to the locks.
+    expect(rounds.filter((round) => round.length > 0)).toEqual([
+      [64],
+      [128],
+      [256],
+      [512],
+      [1000, 24],
+      [1000, 1000, 48],
+      [968],
+    ]);
     const first = cluster.frames.find(({ messages }) => messages.some((message) => message[0] === 'ask'));
     expect(first?.messages.some((message) => message[0] === 'acquire')).toBe(true);
     expect(acquiring.value?.held).toBe(true);

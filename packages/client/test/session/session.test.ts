@@ -18,23 +18,23 @@ test('releasing 100,000 locks without a connection does not take quadratic time'
   expect(process.cpuUsage(before).user).toBeLessThan(5_000_000);
 });
 
-test('after a reconnect, the client checks the state of 200,000 lost locks with a `lockDelay` in growing batches', () => {
+test('after a reconnect, the client checks the state of 200,000 lost locks with a `lockDelay` in 20 rounds', () => {
   const session = new Session('nonce', 15_000);
   for (let handle = 1; handle <= LIMITS.maxRequestsPerSession; handle++) session.lostWithDelay(handle);
   session.attached();
-  const asked: number[] = [];
-  const lengths: number[] = [];
-  while (session.hasWork) {
+  const asked = new Set<number>();
+  let rounds = 0;
+  for (; session.hasWork; rounds++) {
     const out: ClientMessage[] = [];
     session.take({ monotonicMs: 0, wallMs: 0 }, out);
-    expect(out).toMatchObject([['ask', 0, expect.anything()]]);
-    const handles = out[0]?.[2] as readonly number[];
-    lengths.push(handles.length);
-    asked.push(...handles);
-    session.askAnswered(0);
+    for (const handles of out.map((message) => message[2] as readonly number[])) {
+      expect([session.hasWork, handles.length <= LIMITS.maxHandlesPerAsk]).toEqual([false, true]);
+      for (const handle of handles) asked.add(handle);
+      session.askAnswered(handles.length);
+    }
   }
-  expect(lengths.slice(0, 6)).toEqual([64, 128, 256, 512, LIMITS.maxHandlesPerAsk, LIMITS.maxHandlesPerAsk]);
-  expect(asked).toHaveLength(LIMITS.maxRequestsPerSession);
+  expect(rounds).toBe(20);
+  expect(asked.size).toBe(LIMITS.maxRequestsPerSession);
 });
 
 test('the client counts a lock’s lease from when it first sent the acquire, unless it knows that the grant came after a later message', () => {
