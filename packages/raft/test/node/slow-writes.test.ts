@@ -171,7 +171,8 @@ describe('elections', () => {
   test.for([
     { everyMs: 100, forMs: 1900, factor: 8 },
     { everyMs: 100, forMs: 2000, factor: 1 },
-    { everyMs: 250, forMs: 60_000, factor: 8 },
+    { everyMs: 250, forMs: 19_000, factor: 8 },
+    { everyMs: 250, forMs: 41_000, factor: 2 },
   ])('heartbeats every $everyMs ms for $forMs ms leave a backoff of $factor', ({ everyMs, forMs, factor }) => {
     const timer = new ElectionTimer(500, () => 0, 0);
     for (const nowMs of [1000, 2000, 3000, 4000, 5000]) timer.backoff.noteElection(nowMs);
