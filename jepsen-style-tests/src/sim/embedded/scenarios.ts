@@ -184,10 +184,10 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     },
   },
 
-  'the disk of a voter hangs': {
+  'the disk of a follower hangs': {
     instances: 4,
     async run(fleet) {
-      const pod = fleet.chance.pick(fleet.voters);
+      const pod = fleet.chance.pick(followersOf(fleet));
       const { disk } = pod.volume;
       disk?.holdSyncs();
       await fleet.until('its vote to move', 15_000, () => fleet.voters.length === 3 && !fleet.voters.includes(pod));

@@ -64,6 +64,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A B C:quiet d', '', 'nothing'],
     ['A B C:silent d', '', 'voters A B d'],
     ['A B C:stalled d', '', 'voters A B d'],
+    ['A:stalled B C d', '', 'nothing'],
     ['A:leaving B:leaving C:leaving d e f', '', 'voters d e f'],
     ['A B C D', '', 'voters A B C'],
     ['A B C:leaving', '', 'nothing'],
@@ -175,12 +176,13 @@ describe('embedded instances, with A as the leader', () => {
     ['A B C:quiet', []],
     ['A B C:silent', ['voter C does not respond']],
     ['A B C:full', ['the disk of voter C is full']],
+    ['A:stalled B C d', ['the leader A does not complete writes']],
     ['A B C:stalled', ['the disk of voter C does not complete writes']],
     ['A@x/1 B@x/2 C@x/2', ['a quorum of the voters runs on "x/2"']],
   ])(
     'the leader warns if one more failure would stop an embedded cluster (members %s, voters in capitals; warnings: %j)',
     (text, expected) => {
-      expect(voterWarnings(members(text)).map((warning) => warning.split(',')[0])).toEqual(expected);
+      expect(voterWarnings(members(text), nodeId('A')).map((warning) => warning.split(',')[0])).toEqual(expected);
     },
   );
 
@@ -189,7 +191,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A@1 B@2 C@1', 'If another node has room for a pod, run: delete C'],
     ['A@1:quiet B@2 C@2', 'Run instances on three or more machines'],
   ])('two voters on one node get a pod to delete only while all voters are well (members %s)', (text, advice) => {
-    const warnings = voterWarnings(members(text), (name) => (name === 'A' ? undefined : `delete ${name}`));
+    const warnings = voterWarnings(members(text), nodeId('A'), (name) => (name === 'A' ? undefined : `delete ${name}`));
     expect(warnings.map((warning) => warning.split('. ')[1])).toEqual([advice]);
   });
 

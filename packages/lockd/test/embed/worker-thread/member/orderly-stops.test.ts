@@ -17,6 +17,14 @@ async function shutDown({ controller, kill }: Instance, withinMs?: number): Prom
   kill();
 }
 
+test('a quiet cluster does not shrink onto a leader whose disk has stalled', async () => {
+  const [a, b, c] = await fleet.cluster('a', 'b', 'c');
+  await fleet.time.pass(3000);
+  a.volume.member?.disk.holdSyncs();
+  await shutDown(c);
+  expect(b.report().members.filter(({ role }) => role === 'voter')).toMatchObject([{ name: b.report().name }]);
+});
+
 describe('minVoters: 3', () => {
   beforeEach(() => {
     fleet.minVoters = 3;
