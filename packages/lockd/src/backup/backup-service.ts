@@ -22,6 +22,7 @@ export interface BackupServiceDependencies {
     status(): { readonly appliedIndex: number };
     condition(): NodeCondition;
     clusterId(): string | undefined;
+    readonly isDiskStalled?: boolean;
     makeSnapshot(): void;
   };
 }
@@ -97,6 +98,8 @@ export class BackupService {
       }
       await sleep(clock, POLL_INTERVAL_MS);
     }
+    if (driver.isDiskStalled === true)
+      return refused('busy', `the disk of ${self} does not complete writes: try another node`);
     return refused('not-yet', `${self} has not finished its snapshot yet: check its free disk space, and try again`);
   }
 

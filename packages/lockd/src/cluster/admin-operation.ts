@@ -104,9 +104,11 @@ export function isStalled(cluster: Cluster, node: NodeId): boolean {
  * at 0 but at a timestamp in microseconds.
  */
 export function replicationOf(cluster: Cluster, node: NodeId): { readonly progress: number; readonly lag: number } {
-  const { lastIndex } = cluster.driver.status();
-  const { matchIndex = 0, baseIndex = 0 } = cluster.driver.progressOf(node) ?? {};
-  if (node === cluster.self || matchIndex >= lastIndex) return { progress: 1, lag: 0 };
+  const { driver, self } = cluster;
+  const { lastIndex, stableIndex } = driver.status();
+  const own = { matchIndex: driver.isDiskStalled ? stableIndex : lastIndex, baseIndex: 0 };
+  const { matchIndex = 0, baseIndex = 0 } = (node === self ? own : driver.progressOf(node)) ?? {};
+  if (matchIndex >= lastIndex) return { progress: 1, lag: 0 };
   const kept = Math.max(1, lastIndex - baseIndex);
   const lag = matchIndex === 0 ? kept : lastIndex - matchIndex;
   return { progress: Math.max(0, 1 - lag / kept), lag };

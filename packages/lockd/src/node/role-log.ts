@@ -35,10 +35,12 @@ export class RoleLog {
 function reasonOf(last: Leadership, now: Leadership, isWriteOverdue: boolean): string | undefined {
   if (last.role === 'leader' && now.role !== 'leader') {
     if (last.transferringTo !== undefined)
-      return isWriteOverdue ? WRITE_OVERDUE : `this node is transferring leadership to ${last.transferringTo}`;
+      return `this node is transferring leadership to ${last.transferringTo}${isWriteOverdue ? `, while ${WRITE_OVERDUE}` : ''}`;
     if (now.role === 'learner') return 'this node is no longer a voter';
     if (now.term > last.term) return 'another node started an election';
-    return isWriteOverdue ? WRITE_OVERDUE : 'no quorum acknowledges the entries of this node';
+    return isWriteOverdue
+      ? `no other voter takes over, and ${WRITE_OVERDUE}`
+      : 'no quorum acknowledges the entries of this node';
   }
   if (last.role !== 'follower' || last.leader === undefined) return undefined;
   if (now.role === 'pre-candidate') return `no heartbeat from ${last.leader} within the election timeout`;

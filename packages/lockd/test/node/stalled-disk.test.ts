@@ -72,3 +72,16 @@ test('the leader does not report a stalled disk for a member that is down', asyn
   await nodes.pass(10_000);
   expect(stalledMs()).toBeLessThan(200);
 });
+
+test("a stalled leader's list of members shows its lag, and it refuses a backup with the true cause", async () => {
+  const { nodes, name, service } = await stalled('leader');
+  await nodes.pass(8000);
+  const { lastIndex, stableIndex } = service.driver.status();
+  expect(lastIndex).toBeGreaterThan(stableIndex);
+  expect(await nodes.admin(name, 'member-list', {})).toMatchObject({
+    members: expect.arrayContaining([expect.objectContaining({ name, lag: lastIndex - stableIndex })]),
+  });
+  expect(await nodes.admin(name, 'backup-open', { atLeast: lastIndex })).toMatchObject({
+    message: expect.stringContaining('does not complete writes'),
+  });
+});

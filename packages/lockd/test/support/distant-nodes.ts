@@ -1,5 +1,5 @@
 import { connect, type LockClient } from '@lockd/client';
-import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
+import { PROTOCOL_VERSION, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { Chance, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
 import type { NodeService } from '../../src/node/node-service.ts';
 import { realClock } from '../../src/support/clock.ts';
@@ -69,6 +69,30 @@ export class DistantNodes {
         random: clientRandom(Chance.of(this.#seed, host)),
       }),
     );
+  }
+
+  /** Sends an admin operation to a node, and resolves to the response. */
+  admin(name: string, op: string, args: object): Promise<unknown> {
+    const process = new SimulatedProcess('operator', this.#time, { originMs: 0, ratePpm: 0 });
+    const party = { host: 'operator', process, usesPromises: true };
+    const transport = simulatedTransport(this.#internet, party, [SUBPROTOCOL_JSON]);
+    const answer = new Promise((resolve) => {
+      const link = transport.open(clientUrlOf(name), {
+        onOpen: () =>
+          link.send(
+            JSON.stringify([
+              ['hello', { version: PROTOCOL_VERSION, client: 'test' }],
+              ['admin', 1, op, args],
+            ]),
+          ),
+        onFrame(frame) {
+          for (const [type, , value] of JSON.parse(String(frame))) if (type === 'result') resolve(value);
+        },
+        onClose: resolve,
+      });
+    });
+    this.#time.touch();
+    return this.result(answer);
   }
 
   pass(ms: number): Promise<void> {
