@@ -168,7 +168,24 @@ describe.concurrent('three machines', { timeout: 3 * HANG_MS }, () => {
     );
     await until('the warnings', () => apps.every(({ stderr }) => stderr.includes('LOCKD_NEW_CLUSTER')), HANG_MS);
     expect(new Set(apps.map(({ stderr }) => /cluster (\S+) was created/.exec(stderr)[1])).size).toBe(1);
-    expect(apps.map(({ stderr }) => stderr).join()).not.toContain('lockd init');
+    expect(apps.map(({ stderr }) => stderr).join()).not.toMatch(/lockd init|LOCKD_NOT_READY/);
+  });
+
+  test('lockd init and the application name a closed peer port, and opening it is enough', async (context) => {
+    const fleet = await fleetOf(context);
+    const firewall = async (action) => {
+      for (const machine of fleet.listed)
+        expect((await fleet.shell(machine, `ip rule ${action} ipproto tcp dport 7201 prohibit`)).code).toBe(0);
+    };
+    await firewall('add');
+    const apps = await fleet.startAll({ minVoters: 3 });
+    const { code, output } = await fleet.shell(1, 'node_modules/.bin/lockd init');
+    const named = output.match(/^10\.0\.0\.\d:7101 has not joined: .* peer port/gm);
+    expect({ code, output, count: named?.length }).toMatchObject({ code: 0, count: 2 });
+    const warned = () => apps.filter(({ stderr }) => /LOCKD_NOT_READY.* is not ready: .*:7201 .*Open/.test(stderr));
+    await until('two warnings', () => warned().length === 2, HANG_MS);
+    await firewall('delete');
+    await fleet.untilSafe();
   });
 
   test('without autoInit, a backup is restored, and a file that is none changes nothing', async (context) => {

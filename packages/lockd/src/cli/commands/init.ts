@@ -5,6 +5,7 @@ import { readSource } from '../../backup/recovery-source.ts';
 import { dialControl } from '../../embed/discovery/dial.ts';
 import { initCluster, STARTUP_MS } from '../../embed/discovery/init.ts';
 import { InitError } from '../../embed/discovery/init-error.ts';
+import { awaitJoining } from '../../embed/discovery/joining.ts';
 import { commandDiscoveryOf, realResolver } from '../../embed/discovery/locate.ts';
 import { parsePeers } from '../../embed/discovery/peers.ts';
 import { NO_RESTORE_IN_PODS } from '../../embed/discovery/restore.ts';
@@ -35,10 +36,13 @@ export async function init(settings: Settings): Promise<number> {
     path === undefined ? undefined : { path, source: await readSource(resolve(path)).catch(sourceFailure) };
   const release = keepAlive();
   try {
-    const result = await initCluster(request, {
+    const network = {
       clock: realClock,
-      dial: (client) => dialControl(client, tls),
+      dial: (client: string) => dialControl(client, tls),
       discover: commandDiscoveryOf(peers, port, realResolver, realClock),
+    };
+    const result = await initCluster(request, {
+      ...network,
       notify: (message) => (settings.isJson ? printJson({ event: 'progress', message }) : print(message)),
       confirm: process.stdin.isTTY && !settings.isJson ? confirm : undefined,
       startupMs: STARTUP_MS,
@@ -46,8 +50,11 @@ export async function init(settings: Settings): Promise<number> {
     });
     const { clusterId, leader, already } = result;
     const outcome = already ? 'has already replaced the lost cluster' : 'was created';
-    if (settings.isJson) printJson({ event: 'initialized', ...result });
-    else print(`Cluster ${clusterId} ${outcome}. Its leader is ${leader}, and the other instances join by themselves.`);
+    if (!settings.isJson)
+      print(`Cluster ${clusterId} ${outcome}. Its leader is ${leader}, and the other instances join by themselves.`);
+    const notJoined = await awaitJoining(clusterId, network);
+    if (settings.isJson) printJson({ event: 'initialized', ...result, notJoined });
+    else for (const { address, reason } of notJoined) print(`${address} has not joined: ${reason}.`);
     return EXIT.ok;
   } catch (error) {
     if (!(error instanceof InitError)) throw error;

@@ -9,7 +9,7 @@ import {
   describeSplit,
   describeUnreachable,
 } from '../../discovery/discovery-result.ts';
-import type { Report } from '../../discovery/protocol.ts';
+import { type Report, SHUTTING_DOWN } from '../../discovery/protocol.ts';
 import type { InstanceState } from './controller-policy.ts';
 import type { Outage } from './member.ts';
 
@@ -67,7 +67,7 @@ type Diagnosis = Pick<Report, 'state' | 'reason'> & { readonly advisesInit?: tru
 export function diagnose(situation: Situation): Diagnosis {
   const { phase, joinStatus, result, storeFailure, diskShortage, portProblem, nodeProblem, askFailure } = situation;
   const pending = (reason: string): Diagnosis => ({ state: 'pending', reason });
-  if (phase === 'leaving' || phase === 'stopped') return pending('this instance is shutting down');
+  if (phase === 'leaving' || phase === 'stopped') return pending(SHUTTING_DOWN);
   if (joinStatus !== undefined && phase === 'left') return { state: 'ready', reason: null };
   if (joinStatus !== undefined && diskShortage !== undefined)
     return pending(
