@@ -1,20 +1,18 @@
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { printable } from '@lockd/client/protocol';
-import { readSource } from '../../backup/recovery-source.ts';
 import { dialControl } from '../../embed/discovery/dial.ts';
 import { initCluster, STARTUP_MS } from '../../embed/discovery/init.ts';
 import { InitError } from '../../embed/discovery/init-error.ts';
 import { awaitJoining } from '../../embed/discovery/joining.ts';
 import { commandDiscoveryOf, realResolver } from '../../embed/discovery/locate.ts';
 import { parsePeers } from '../../embed/discovery/peers.ts';
-import { NO_RESTORE_IN_PODS } from '../../embed/discovery/restore.ts';
+import { type Backup, NO_RESTORE_IN_PODS } from '../../embed/discovery/restore.ts';
 import { keepAlive, realClock } from '../../support/clock.ts';
 import { tlsFromSecret } from '../client/access.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
-import { sourceFailure } from './source-failure.ts';
 
 /** `lockd init`: creates the cluster of an application's embedded instances, or the successor of a lost one. */
 export async function init(settings: Settings): Promise<number> {
@@ -32,8 +30,7 @@ export async function init(settings: Settings): Promise<number> {
   const request = { pauseMs: settings.duration('pause'), force: settings.flag('force'), replaces };
   const path = settings.text('from');
   if (path !== undefined && peers.type === 'kubernetes') throw usage(NO_RESTORE_IN_PODS);
-  const backup =
-    path === undefined ? undefined : { path, source: await readSource(resolve(path)).catch(sourceFailure) };
+  const backup = path === undefined ? undefined : await readBackup(path);
   const release = keepAlive();
   try {
     const network = {
@@ -62,6 +59,13 @@ export async function init(settings: Settings): Promise<number> {
   } finally {
     release();
   }
+}
+
+/** Only a restore loads Raft and LevelDB. */
+async function readBackup(path: string): Promise<Backup> {
+  const { readSource } = await import('../../backup/recovery-source.ts');
+  const { sourceFailure } = await import('./source-failure.ts');
+  return { path, source: await readSource(resolve(path)).catch(sourceFailure) };
 }
 
 async function confirm(question: string): Promise<boolean> {

@@ -218,9 +218,9 @@ describe('starting', () => {
     expect(status).toMatchObject({ state: 'pending', reason: including('does not respond') });
   });
 
-  test('an idle host sets no timer, and restarts a thread that has crashed', async () => {
+  test('an idle host with a configured address sets no timer, and restarts a thread that has crashed', async () => {
     const machine = new FakeMachine();
-    await machine.embed();
+    await machine.embed({ host: OWN });
     expect(machine.clock.timers.size).toBe(0);
     machine.startInstance.mock.lastCall?.[1].onFatal?.('crashed');
     await machine.world.pass(0);
@@ -264,7 +264,7 @@ describe('the address', () => {
     await expect(new FakeMachine().embed({ peers: [OWN, SECOND] })).rejects.toThrow('set `host`');
   });
 
-  test('an instance on loopback moves when the other names resolve, and stops checking once it is reached', async () => {
+  test('an instance on loopback moves when the other names resolve, and stops looking them up once it is reached', async () => {
     const machine = new FakeMachine();
     machine.names = { vm1: '127.0.1.1' };
     const instance = await machine.embed();
@@ -280,7 +280,9 @@ describe('the address', () => {
     expect(instance.isOwnEndpoint(endpoint)).toBe(true);
     machine.report = { ...READY, isAddressProven: true };
     await machine.world.pass(15_000);
-    expect(machine.clock.timers.size).toBe(0);
+    machine.resolver.addressesOf.mockClear();
+    await machine.world.pass(60_000);
+    expect(machine.resolver.addressesOf).not.toHaveBeenCalled();
   });
 
   test('a lookup that hangs delays embed() by 5 s, and is reported', async () => {

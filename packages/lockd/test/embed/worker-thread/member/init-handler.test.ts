@@ -116,7 +116,7 @@ test.each<[string, string, Partial<Report>, Record<string, unknown>]>([
     const { member, handler, own } = setUp(report);
     handler.reserve(own);
     const answer = await handler.bootstrap({ ...args, above: 900 }, own);
-    const call = ['name', { id: args['replaces'], family: args['family'] }, 900, undefined];
+    const call = ['name', { id: args['replaces'], family: args['family'] }, 900, undefined, undefined];
     expect([answer, member.bootstrap.mock.calls]).toMatchObject(
       verb === 'agrees' ? [{ ok: true, cluster: OLD }, [call]] : [{ ok: false, reason: 'initialized' }, []],
     );
