@@ -13,5 +13,7 @@ export type { Backup } from './embed/discovery/restore.ts';
 export { findOwnPod } from './embed/kubernetes/own-pod.ts';
 export type { Pod, PodApi, PodListener, PodQuery } from './embed/kubernetes/pod.ts';
 export { openListController } from './embed/worker-thread/list/list-platform.ts';
+export { CrashWitness } from './embed/worker-thread/member/crash-witness.ts';
 export { openPodController } from './embed/worker-thread/pod/pod-platform.ts';
 export { chainFrom, explain } from './explain/lock-text.ts';
+export type { LifeSystem } from './storage/life.ts';

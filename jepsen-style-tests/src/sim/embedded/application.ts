@@ -1,5 +1,5 @@
 import { type HeldLock, type LockClient, LockdError } from '@lockd/client';
-import { EMBEDDING } from '@lockd/client/node';
+import { EMBEDDING, type EmbedHooks } from '@lockd/client/node';
 import { type Chance, SimulatedProcess } from '@lockd/raft/testing';
 import { simulatedTransport } from 'lockd/service';
 import { Clustered, type ClusterPeers, type Election, type HostedInstance, type Machine } from 'lockd/simulator';
@@ -26,6 +26,10 @@ export class Application {
   handoverMs = 10_000;
   /** The message of the last error of the SDK. */
   lastError = '';
+  /** With `onCrash: 'release'`: a lock that the process holds throughout, and takes again if it is lost. */
+  ownLock: HeldLock | undefined;
+  /** The name of the life socket. */
+  #socket: string | undefined;
   readonly #setup: PodSetup;
   readonly #context: Surroundings;
   readonly #chance: Chance;
@@ -64,6 +68,7 @@ export class Application {
       const instance = this.#instance;
       instance?.leave(this.handoverMs);
       await this.#client?.close();
+      if (this.#socket !== undefined) this.#setup.volume.sockets.remove(this.#socket);
       await instance?.stop();
       this.#host.exit('exits');
     });
@@ -115,7 +120,8 @@ export class Application {
     const context = { ...this.#context, ttlMs: POD_TTL_MS, endpoints: transport.defaults?.endpoints ?? [] };
     try {
       const options = { transport, background: startup !== 'session' };
-      const call = { name: 'embed', embedding: transport[EMBEDDING] };
+      const hooks = this.#openLife();
+      const call = { name: 'embed', embedding: transport[EMBEDDING], ...(hooks && { hooks }) };
       this.#client = await connectSimulated(host, this.process, context, this.#chance, options, call);
       if (startup === 'lock') await this.#client.withLock('migrations', () => {});
     } catch (error) {
@@ -125,6 +131,14 @@ export class Application {
       return this.#host.exit(`crashes: ${error.message}`);
     }
     await this.#work(this.#client);
+  }
+
+  #openLife(): EmbedHooks | undefined {
+    const { lives } = this.#context;
+    if (!lives.areStated) return undefined;
+    this.#socket = String(++lives.count).padStart(8, '0');
+    const life = this.#setup.volume.sockets.open(this.#socket, this.process);
+    return { life, onSchedule() {}, close: (options, closeClient) => closeClient(options) };
   }
 
   #machine(): Machine {
@@ -199,6 +213,8 @@ export class Application {
     };
     while (!this.isClosing) {
       try {
+        if (this.#socket !== undefined && this.ownLock?.held !== true)
+          this.ownLock = await client.acquire(`own ${this.#socket}`, { wait: 1000 });
         if (chance.oneIn(3)) await runJob(`job ${chance.below(2 * history.jobsDone + 1)}`);
         else await client.withLock('payroll', { wait: 1000 }, hold);
       } catch (error) {

@@ -24,6 +24,8 @@ export interface Surroundings extends RunParts {
   readonly history: History;
   /** The size of the lock table, as the time that a leader needs to copy it to one member. */
   readonly table: { copyMs: number };
+  /** Whether processes start with `onCrash: 'release'`, and how many have. */
+  readonly lives: { areStated: boolean; count: number };
 }
 
 export type ControllerEnvironment = Parameters<typeof Controller.open>[0];

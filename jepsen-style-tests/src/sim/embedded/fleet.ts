@@ -88,6 +88,7 @@ export class Fleet {
       judge,
       history: new History(judge, counters),
       table: { copyMs: 0 },
+      lives: { areStated: false, count: 0 },
       onFirstAnswer: (pod) => splits.onFirstAnswer(pod),
       onExit: (pod) => {
         this.#freeHosts.push(pod.host);

@@ -11,7 +11,7 @@ const SPLIT_MS = 120_000;
 const MAX_MACHINES = 6;
 
 /** Treats the instances as long-lived machines, which keep their disks and usually their addresses across restarts. */
-class Machines {
+export class Machines {
   readonly fleet: Fleet;
   /** The most recent instance of each machine, whether it is running or not. */
   all: Pod[];

@@ -137,6 +137,7 @@ export class Pod {
     if (this.isAlive) return;
     // Connections to the address of a deleted pod often time out instead of being refused.
     if (isDark || this.#chance.oneIn(2)) internet.wentDark(this.host);
+    if (isDark) this.volume.sockets.reboot();
     this.exitedUs = this.#context.world.nowUs;
     onExit(this);
   }

@@ -1,6 +1,7 @@
 import { InitError, type InitRequest } from 'lockd/service';
 import { expectThat } from '../world/violation.ts';
 import { BOOT_SCENARIOS } from './boots.ts';
+import { CRASH_SCENARIOS } from './crashes.ts';
 import type { Fleet, Scenario } from './fleet.ts';
 import { FULL_CLUSTER_SCENARIOS, LARGE_FLEET_SCENARIOS } from './large-fleets.ts';
 import { LISTED_BEGINNINGS, LISTED_SCENARIOS } from './listed.ts';
@@ -280,6 +281,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   ...ROLLOUT_SCENARIOS,
   ...MACHINE_SCENARIOS,
+  ...CRASH_SCENARIOS,
   ...BOOT_SCENARIOS,
   ...RESTART_SCENARIOS,
   ...SLOWNESS_SCENARIOS,

@@ -9,7 +9,7 @@ import {
 import { keyedMark, metadataOf } from '../lock-table/apply/acquire.ts';
 import { MODE } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import { identityFrom, valueIn } from '../lock-table/state/identity.ts';
+import { CRASHED_KEY, identityFrom, valueIn } from '../lock-table/state/identity.ts';
 import { KeyedLock } from '../lock-table/state/keyed-lock.ts';
 import { FLAG, type LockRequest, modeName, partsOf } from '../lock-table/state/lock-request.ts';
 import type { Session } from '../lock-table/state/session.ts';
@@ -106,7 +106,6 @@ export class History {
    */
   readonly #periods = new WeakMap<LockRequest, { readonly index: number; readonly isSequel: boolean }>();
   readonly #expired = new WeakSet<Session>();
-  readonly #crashed = new WeakSet<Session>();
   #span: OpenSpan | undefined;
   /** When the rate limit last dropped a record other than a key expiry. */
   #lockDroppedAt = -1;
@@ -138,11 +137,6 @@ export class History {
     const cause = request.mode === MODE.shared ? 'upgraded' : 'downgraded';
     for (const part of partsOf(request))
       this.#periods.set(part, { index: table.index, isSequel: times.isLive && this.#consider(part, cause) });
-  }
-
-  /** The log has the same entry for a proved crash as for a timeout. */
-  sessionCrashed(session: Session): void {
-    this.#crashed.add(session);
   }
 
   sessionExpiring(session: Session): void {
@@ -227,7 +221,8 @@ export class History {
       until,
       cause,
       ...(isExpiry && { isKeyExpiry: true }),
-      ...(cause === 'session-expired' && this.#crashed.has(part.session) && { isCrash: true }),
+      ...(cause === 'session-expired' &&
+        valueIn(part.session.identity, CRASHED_KEY) !== undefined && { isCrash: true }),
       waiters: (queue?.count ?? 0) - (stealer === undefined ? 0 : 1),
       waitedMs,
       ...(force && forceOf(force, stealer)),

@@ -3,7 +3,7 @@ import type { TurnSchedule } from '@lockd/raft/node';
 import { encodeCommand } from '../lock-table/commands/command.ts';
 import { type Command, defaultOptions, OP, OPTION, shortestOptions } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import { LIFE_KEY, valueIn } from '../lock-table/state/identity.ts';
+import { CRASHED_KEY, LIFE_KEY, valueIn } from '../lock-table/state/identity.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
 import type { Session } from '../lock-table/state/session.ts';
 import type { Clock } from '../support/clock.ts';
@@ -19,15 +19,30 @@ export interface CrashProbe {
   sweep(currentLives: () => readonly string[]): Promise<void>;
 }
 
+/** What an instance has found in its data directory. `ended` is proved, but only to the leader of `term`. */
+export interface CrashReport {
+  readonly suspected: readonly string[];
+  readonly ended: readonly string[];
+  readonly term: number;
+}
+
+/** The suspected lives that have a session, and those of them with a session that is connected to the leader. */
+export interface CrashAnswer {
+  readonly lives: readonly string[];
+  readonly connected: readonly string[];
+  readonly term: number;
+}
+
 export interface CrashWatchDependencies {
-  readonly probe: CrashProbe;
+  /** Undefined on several machines, where the instances probe, and call `onReport`. */
+  readonly probe: CrashProbe | undefined;
   readonly clock: Clock;
   readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly driver: Proposer;
   readonly table: LockTable;
   readonly leases: Pick<LeaseManager, 'expiryOf'>;
-  /** Called before the expiry of a crashed session is applied. */
-  readonly onCrash: (session: Session) => void;
+  /** Whether the session has a connection to this node. */
+  readonly isConnected: (session: number) => boolean;
 }
 
 /** The kernel may close a killed process's connection just before its life socket. */
@@ -55,16 +70,19 @@ interface TickDelay {
 }
 
 /**
- * Implements `onCrash: 'release'` on the node of `'this-machine'`: expires a session as soon as its process is proved
- * to have ended. Any doubt or failure leaves the session to its TTL.
+ * Implements `onCrash: 'release'` on the leader: expires a session as soon as its process is proved to have ended. Any
+ * doubt or failure leaves the session to its TTL.
  */
 export class CrashWatch {
   readonly #dependencies: CrashWatchDependencies;
   readonly #suspects = new Map<Session, Suspect>();
   readonly #timer: EarliestTimer;
+  /** Each attempt to delay a tick renews its session, so a repeated report must not cause another. */
+  #reported = new WeakSet<Session>();
   #term: number | undefined;
   #delayUntilMs: number | undefined;
-  #proposedIndex = 0;
+  /** No step is proposed until the table has applied this entry. */
+  #awaitedIndex = 0;
   #sweepsMs: number[] = [];
   #isSweeping = false;
 
@@ -80,12 +98,37 @@ export class CrashWatch {
 
   sessionDetached(id: number): void {
     const session = this.#dependencies.table.sessionOf(id);
-    if (session !== undefined) this.#suspect(session);
+    if (session !== undefined && this.#dependencies.probe !== undefined) this.#suspect(session);
+  }
+
+  /** Expires the sessions of the ended lives. Returns undefined unless this node leads. */
+  onReport(report: CrashReport): CrashAnswer | undefined {
+    const { driver, clock, table, isConnected } = this.#dependencies;
+    const { isReady, term, lastIndex } = driver.status();
+    if (!isReady) return undefined;
+    const nowMs = clock.nowMs();
+    if (term !== this.#term) this.#takeOver(term, nowMs);
+    const ended = new Set(report.term === term ? report.ended : []);
+    const [lives, connected]: [string[], string[]] = [[], []];
+    for (const life of new Set(report.suspected)) {
+      const sessions = table.sessionsWith(life);
+      if (sessions.length > 0) lives.push(life);
+      // A clone of a running VM has the same lives. Its reports must not end the sessions of the original.
+      if (sessions.some(({ id }) => isConnected(id))) connected.push(life);
+      else if (ended.has(life))
+        for (const session of sessions.filter((each) => !this.#reported.has(each))) {
+          this.#reported.add(session);
+          this.#suspect(session, nowMs, 'ended');
+          // The process may have started a tick whose grant this node has not applied yet.
+          this.#awaitedIndex = lastIndex;
+        }
+    }
+    return { lives, connected, term };
   }
 
   sessionEnded(id: number): void {
     const session = this.#dependencies.table.sessionOf(id);
-    if (session === undefined || lifeOf(session) === undefined) return;
+    if (session === undefined || lifeOf(session) === undefined || this.#dependencies.probe === undefined) return;
     const nowMs = this.#dependencies.clock.nowMs();
     this.#sweepsMs = [nowMs, nowMs + SECOND_SWEEP_MS];
     this.#timer.set(nowMs);
@@ -93,12 +136,14 @@ export class CrashWatch {
 
   /** Call it before the clients' commands are proposed, and only after `Downtime` has caught up. */
   beginTurn(): void {
-    const { driver, clock } = this.#dependencies;
+    const { driver, clock, probe } = this.#dependencies;
+    if (probe === undefined && this.#suspects.size === 0) return;
     const { isReady, term } = driver.status();
+    if (!isReady && term !== this.#term) this.#forget();
     if (!isReady || (term === this.#term && this.#suspects.size === 0 && this.#sweepsMs.length === 0)) return;
     const nowMs = clock.nowMs();
     if (term !== this.#term) this.#takeOver(term, nowMs);
-    const isApplied = this.#dependencies.table.index >= this.#proposedIndex;
+    const isApplied = this.#dependencies.table.index >= this.#awaitedIndex;
     let isDecided = true;
     for (const [session, suspect] of this.#suspects) {
       const hasReturned = suspect.verdict !== 'ended' && session.attachment !== suspect.attachment;
@@ -121,25 +166,32 @@ export class CrashWatch {
   }
 
   #takeOver(term: number, nowMs: number): void {
+    this.#forget();
     this.#term = term;
-    this.#proposedIndex = 0;
-    this.#suspects.clear();
+    if (this.#dependencies.probe === undefined) return;
     for (const session of this.#sessions()) this.#suspect(session, nowMs);
     this.#delayUntilMs = nowMs + MAX_START_DELAY_MS;
     this.#sweepsMs = [nowMs];
   }
 
-  #suspect(session: Session, dueMs = this.#dependencies.clock.nowMs()): void {
+  #forget(): void {
+    this.#term = undefined;
+    this.#awaitedIndex = 0;
+    this.#suspects.clear();
+    this.#reported = new WeakSet();
+  }
+
+  #suspect(session: Session, dueMs = this.#dependencies.clock.nowMs(), verdict: Suspect['verdict'] = 'none'): void {
     const life = lifeOf(session);
     if (life === undefined || this.#suspects.get(session)?.verdict === 'ended') return;
-    this.#suspects.set(session, { life, attachment: session.attachment, dueMs, pauseMs: 0, verdict: 'none' });
+    this.#suspects.set(session, { life, attachment: session.attachment, dueMs, pauseMs: 0, verdict });
     this.#timer.set(dueMs);
   }
 
   #probe(suspect: Suspect): void {
     const { probe, clock, turns } = this.#dependencies;
     suspect.dueMs = Number.POSITIVE_INFINITY;
-    void probe.hasEnded(suspect.life).then((hasEnded) => {
+    void probe?.hasEnded(suspect.life).then((hasEnded) => {
       suspect.verdict = hasEnded ? 'ended' : 'unproved';
       if (hasEnded) [suspect.dueMs, suspect.pauseMs] = [clock.nowMs(), 0];
       else this.#retryLater(suspect);
@@ -155,7 +207,7 @@ export class CrashWatch {
 
   /** Proposes the next step: the delay of the session's ticks if it has any, and then its expiry. */
   #expire(session: Session, suspect: Suspect, term: number, nowMs: number): void {
-    const { leases, onCrash } = this.#dependencies;
+    const { leases } = this.#dependencies;
     const ticks = [...session.requests.values()].filter(holdsSchedule);
     if (suspect.delays === undefined && ticks.length > 0) {
       const restMs = (leases.expiryOf(session.id) ?? nowMs + withGrace(session.ttlMs)) - nowMs;
@@ -164,12 +216,12 @@ export class CrashWatch {
     } else if (suspect.delays?.some(({ tick, delayMs }) => ticks.includes(tick) && lockDelayOf(tick) < delayMs)) {
       // The table has refused a delay, at one of its limits.
       this.#suspects.delete(session);
-    } else if (this.#propose([[OP.endSession, session.id, term, session.attachment]])) onCrash(session);
+    } else this.#propose(expiryCommands(session, term));
   }
 
   #propose(commands: readonly Command[]): boolean {
     const result = proposeEncoded(this.#dependencies.driver, commands.map(encodeCommand));
-    if (result.type === 'accepted') this.#proposedIndex = result.firstIndex + commands.length - 1;
+    if (result.type === 'accepted') this.#awaitedIndex = result.firstIndex + commands.length - 1;
     return result.type === 'accepted';
   }
 
@@ -180,7 +232,7 @@ export class CrashWatch {
     this.#sweepsMs.shift();
     this.#isSweeping = true;
     const lives = (): string[] => this.#sessions().flatMap((session) => lifeOf(session) ?? []);
-    void this.#dependencies.probe.sweep(lives).then(() => {
+    void this.#dependencies.probe?.sweep(lives).then(() => {
       this.#isSweeping = false;
       this.#wakeAt(this.#sweepsMs[0]);
     });
@@ -208,6 +260,13 @@ function lockDelayOf({ extra }: LockRequest): number {
 /** Includes holds such as that of `runNow()`, because an interrupted tick may be waiting behind them. */
 function holdsSchedule({ isGranted, extra }: LockRequest): boolean {
   return isGranted && valueIn(extra?.metadata ?? [], HOLD_METADATA.purpose) !== undefined;
+}
+
+/** The expiry is the same command as after a timeout, so the identity records the cause. */
+function expiryCommands({ id, epoch, identity, attachment }: Session, term: number): Command[] {
+  const expiry: Command = [OP.endSession, id, term, attachment];
+  if (valueIn(identity, CRASHED_KEY) !== undefined) return [expiry];
+  return [[OP.identify, id, epoch, [...identity, CRASHED_KEY, '1']], expiry];
 }
 
 /**

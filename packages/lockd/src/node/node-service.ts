@@ -7,6 +7,7 @@ import type { HistoryQuery } from '../diagnostics/history-lines.ts';
 import { type Arrival, toArrival } from '../gateway/authentication.ts';
 import type { HttpApi } from '../gateway/http/api.ts';
 import type { Scraper } from '../gateway/http/pages.ts';
+import type { CrashWatch } from '../leases/crash-watch.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
 import { sleep, within } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
@@ -193,6 +194,11 @@ export class NodeService {
   /** Handles the join and leave requests of embedded instances. Undefined unless `hasSeats` is set. */
   get seats(): Pick<EmbeddedMembers, 'join' | 'leave' | 'isKept' | 'staying' | 'awaitsCopies'> | undefined {
     return this.#parts.embeddedMembers;
+  }
+
+  /** Takes the crash reports of embedded instances. */
+  get crashWatch(): Pick<CrashWatch, 'onReport'> | undefined {
+    return this.#parts.crashWatch;
   }
 
   /** Announces to the other members whether this node's embedded instance is leaving. */

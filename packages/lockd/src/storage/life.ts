@@ -13,6 +13,7 @@ import { createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { CrashProbe } from '../leases/crash-watch.ts';
+import { realClock } from '../support/clock.ts';
 import { ownerOf } from './directory-owner.ts';
 import { dial, shortPath, WRITABLE_BY_ALL } from './directory-socket.ts';
 import { bootId } from './local-machine.ts';
@@ -64,7 +65,9 @@ export async function openLife(dataDir: string): Promise<Life> {
   const owner = await ownerOf(dataDir);
   if (mkdirSync(folder, { recursive: true, mode: 0o700 }) && owner) chownSync(folder, owner.uid, owner.gid);
   const system = lifeSystem(dataDir);
-  const name = randomBytes(8).toString('hex');
+  // Names sort by their age, so that the newest crash is reported first.
+  const seconds = Math.floor(realClock.wallMs() / 1000) >>> 0;
+  const name = seconds.toString(16).padStart(8, '0') + randomBytes(4).toString('hex');
   // The path must stay valid: when a thread ends, Node.js unlinks it before it closes the socket.
   const { path, release } = shortPath(folder, name);
   const server = createServer((stream) => stream.destroy()).on('error', () => {});
@@ -132,6 +135,16 @@ export function createCrashProbe(system: LifeSystem, onUnprovable: (error: Error
         // No client has used the option, or the next sweep tries again.
       }
     },
+  };
+}
+
+/** Returns the `onUnprovable` of the process that hosts a node or an instance. */
+export function warningOnce(warn: (code: 'LOCKD_NO_CRASH_PROOF', message: string) => void): (error: Error) => void {
+  let hasWarned = false;
+  return (error) => {
+    const message = `this process hosts the node, and cannot prove that a process with onCrash: 'release' has ended: ${error.message}. Its locks stay held until its session expires`;
+    if (!hasWarned) warn('LOCKD_NO_CRASH_PROOF', message);
+    hasWarned = true;
   };
 }
 

@@ -20,6 +20,8 @@ export interface LocalProcessesDependencies {
     readonly isKept?: boolean;
     readonly handoverProblem?: string | undefined;
   };
+  /** Called when another process has registered, or its connection has closed. */
+  readonly onChange?: () => void;
 }
 
 /**
@@ -58,12 +60,15 @@ export class LocalProcesses {
       this.onClosed(connection);
       return refused('another-directory', 'the instance has another data directory');
     }
+    if (!this.#guests.has(connection)) this.#dependencies.onChange?.();
     this.#guests.set(connection, isLeaving === true);
     return { ok: true, ...this.#update(isHurried === true) };
   }
 
   onClosed(connection: object): void {
-    if (this.#guests.delete(connection)) this.#update();
+    if (!this.#guests.delete(connection)) return;
+    this.#update();
+    this.#dependencies.onChange?.();
   }
 
   #update(isHurried = false): Registration {

@@ -6,9 +6,8 @@ import { randomUUID } from 'node:crypto';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { WarningCode } from '@lockd/client/protocol';
 import { assertNever, invariant } from '@lockd/raft';
-import type { CrashProbe } from '../../leases/crash-watch.ts';
 import { heartbeatFile, type Silence, startHeartbeat } from '../../storage/heartbeat.ts';
-import { createCrashProbe, lifeSystem } from '../../storage/life.ts';
+import { createCrashProbe, lifeSystem, warningOnce } from '../../storage/life.ts';
 import { NodeStartError, withCauses } from '../../storage/node-error.ts';
 import { keptAlive, realClock } from '../../support/clock.ts';
 import { type Logger, loggerOf, silentLogger } from '../../support/log.ts';
@@ -67,6 +66,7 @@ async function open(server: ServerDescription): Promise<Server> {
       server.configuration,
       (environment) => Controller.open({ ...environment, discover: async () => fixedPeers ?? discover() }),
       log,
+      warn,
     );
   }
   const { LockNode } = await import('../../node/lock-node.ts');
@@ -78,7 +78,7 @@ async function open(server: ServerDescription): Promise<Server> {
       'LOCKD_DIRECTORY_TAKEN',
       `this process has stopped its node, because the file host in ${configuration.dataDir} names another process, which may have granted the same locks. Never delete or overwrite files there, and use lockd backup instead of copying them`,
     );
-  const crashProbe = mode.singleNode && crashProbeIn(configuration.dataDir);
+  const crashProbe = mode.singleNode && createCrashProbe(lifeSystem(configuration.dataDir), warningOnce(warn));
   const node = await LockNode.start(configuration, {
     ...mode,
     isEmbedded: true,
@@ -97,15 +97,6 @@ async function open(server: ServerDescription): Promise<Server> {
     trimLog: (timeoutMs: number) => node.trimLog(timeoutMs),
     stop: (reason: string) => node.stop(reason).finally(endHeartbeat),
   };
-}
-
-function crashProbeIn(dataDir: string): CrashProbe {
-  let hasWarned = false;
-  return createCrashProbe(lifeSystem(dataDir), (error) => {
-    const message = `this process hosts the node, and cannot check whether a process with onCrash: 'release' has ended: ${error.message}. Its locks stay held until its session expires`;
-    if (!hasWarned) warn('LOCKD_NO_CRASH_PROOF', message);
-    hasWarned = true;
-  });
 }
 
 /** Ends the thread, because a graceful shutdown would write to another host's log. */

@@ -110,7 +110,9 @@ export function identify(state: TableState, command: CommandOf<'identify'>): voi
   const identity = command[COMMAND.identify.identity];
   state.touchSession(session);
   state.footprint.bytes += identityBytes(identity) - identityBytes(session.identity);
+  state.byLife.delete(session);
   session.identity = identity;
+  state.byLife.add(session);
   state.charge(session);
 }
 

@@ -6,6 +6,7 @@ import { EndedNonces } from './ended-nonces.ts';
 import { BYTES, type Footprint, keyedLockBytes, sessionBytes } from './footprint.ts';
 import { valueIn } from './identity.ts';
 import { EndedKeys, type KeyedLock } from './keyed-lock.ts';
+import { LifeIndex } from './life-index.ts';
 import type { TableLimits } from './limits.ts';
 import { LockRequest, partsOf } from './lock-request.ts';
 import { NameMap } from './name-map.ts';
@@ -127,6 +128,7 @@ export class TableState {
   readonly sessions: ShardedMap<number, Session> = new ShardedMap();
   /** Live sessions only. */
   readonly byNonce: ShardedMap<string, Session> = new ShardedMap();
+  readonly byLife: LifeIndex = new LifeIndex();
   readonly endedNonces: EndedNonces;
   /** By id. */
   readonly keyedLocks: ShardedMap<number, KeyedLock> = new ShardedMap();
@@ -275,6 +277,7 @@ export class TableState {
 
   addSession(session: Session): void {
     this.sessions.set(session.id, session);
+    this.byLife.add(session);
     this.footprint.bytes += sessionBytes(session);
     this.charge(session);
   }
@@ -300,6 +303,7 @@ export class TableState {
   /** Deletes an ended session that has no requests. Call `touchSession` first. */
   deleteSession(session: Session): void {
     this.sessions.delete(session.id);
+    this.byLife.delete(session);
     this.footprint.bytes -= sessionBytes(session);
     session.answers.clear();
   }

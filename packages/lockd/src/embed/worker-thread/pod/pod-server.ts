@@ -26,5 +26,5 @@ export function startPodServer(
     clientOf: (host) => `wss://${formatHostPort({ host, port: configuration.address.port })}`,
     sessionTtlMs: () => largestSessionTtlMs(configuration.dataDir) ?? DEFAULT_SESSION_TTL_MS,
   };
-  return startInstanceServer(configuration, (environment) => openPodController(environment, pod), log);
+  return startInstanceServer(configuration, (environment) => openPodController(environment, pod), log, warn);
 }

@@ -36,6 +36,7 @@ async function start(configuration: InstanceConfiguration) {
     configuration,
     (environment) => Controller.open({ ...environment, discover: async () => [environment.client] }),
     silentLogger,
+    (_, message) => expect.unreachable(message),
   );
   let stopped: Promise<void> | undefined;
   const stop = () => (stopped ??= server.stop());
