@@ -197,7 +197,7 @@ export class Application {
     const chance = this.#chance;
     const time = workloadTime(world, this.process, () => 1);
     const hold = async (lock: HeldLock): Promise<void> => {
-      history.granted(host, lock);
+      history.granted(host, lock, this.#socket === undefined ? undefined : this.process);
       this.grants += 1;
       this.#host.onGrant();
       await time.sleep(chance.between(10, 200), lock.signal);

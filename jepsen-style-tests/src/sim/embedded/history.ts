@@ -6,6 +6,8 @@ interface Grant {
   readonly client: string;
   readonly lock: HeldLock;
   readonly cluster: Cluster;
+  /** Set with `onCrash: 'release'`, where the hold ends with this process. */
+  readonly process: { readonly isAlive: boolean } | undefined;
 }
 
 /** Checks the grants and `once` jobs of all instances as one history, whichever cluster served them. */
@@ -26,17 +28,18 @@ export class History {
     return this.#done.size;
   }
 
-  granted(client: string, lock: HeldLock): void {
+  granted(client: string, lock: HeldLock, process?: Grant['process']): void {
     const judge = this.#judge;
     if (!lock.held || judge.isForked) return;
     const cluster = judge.clusterAt(lock.token);
     for (const other of this.#latest) {
+      const isHeld = other.lock.held && other.process?.isAlive !== false;
       // Two active clusters could grant any lock twice. So a grant conflicts with every lock that is still held in
       // another cluster, whatever its name.
-      const isRelated = other.lock.name === lock.name || (other.cluster !== cluster && other.lock.held);
-      if (!isRelated || other.lock === lock || (!other.lock.held && other.lock.token < lock.token)) continue;
+      const isRelated = other.lock.name === lock.name || (other.cluster !== cluster && isHeld);
+      if (!isRelated || other.lock === lock || (!isHeld && other.lock.token < lock.token)) continue;
       if (judge.mayOverlap(cluster, other.cluster)) this.#counters.add('conflicting grant by a replaced cluster');
-      else if (other.lock.held)
+      else if (isHeld)
         judge.fail(
           'two holders',
           `${client} is given ${lock.name} with token ${lock.token}, while ${other.client} holds ${other.lock.name} with token ${other.lock.token}`,
@@ -44,7 +47,7 @@ export class History {
       else judge.fail('a token went back', `${client} is given token ${lock.token} after ${other.lock.token}`);
     }
     this.#latest = this.#latest.filter((grant) => grant.cluster !== cluster || grant.lock.name !== lock.name);
-    this.#latest.push({ client, lock, cluster });
+    this.#latest.push({ client, lock, cluster, process });
   }
 
   /**
