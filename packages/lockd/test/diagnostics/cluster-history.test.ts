@@ -71,6 +71,12 @@ test('a hold that any member has seen end is not current, and an exact start rep
   expect(history).toMatchObject({ current: [{ token: 3 }], currentCount: 1, holds: [{ since: 200 }, { since: 100 }] });
 });
 
+test('a loss is a crash if any member has recorded one', async () => {
+  const [timeout, crash] = [{}, { isCrash: true }].map((more) => ({ holds: [hold(1, { until: 200, ...more })] }));
+  for (const members of [setUp(timeout!, crash!), setUp(crash!, timeout!)])
+    expect(await members.collect()).toMatchObject({ holds: [{ isCrash: true }] });
+});
+
 test('shared holds overlap each other, but not the exclusive holds around them', async () => {
   const shared = [2, 3].map((session) => hold(1, { session, mode: 'shared', until: 100 + 100 * session }));
   const history = await setUp({ holds: [...shared, hold(1, { until: 200 }), hold(4, { until: 390 })] }, {}).collect();
