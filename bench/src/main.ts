@@ -8,6 +8,7 @@ import { type ContentionOptions, runContention } from './scenarios/contention.ts
 import type { Timing } from './scenarios/context.ts';
 import { type CostOptions, runCost } from './scenarios/cost.ts';
 import { type CrashOptions, runCrash } from './scenarios/crash.ts';
+import { runCrashMachines } from './scenarios/crash-machines.ts';
 import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
 import { type FleetOptions, type LearnersOptions, runFleet, runLearners } from './scenarios/fleet.ts';
 import { runHeldLocks } from './scenarios/held-locks.ts';
@@ -238,6 +239,14 @@ withCommon(program.command('crash'))
   .option('--only <list>', 'rows whose name contains one of these texts', (text: string) => text.split(','))
   .action(async (options: CommonOptions & CrashOptions) => {
     await runReport(options, (context) => runCrash(context, options));
+  });
+
+withCommon(program.command('crash-machines'))
+  .description("the time from kill -9 of a holder to the next grant, with onCrash: 'release' on three machines")
+  .option('--kills <n>', 'holders for each row', wholeNumber, 5)
+  .option('--only <list>', 'rows whose name contains one of these texts', (text: string) => text.split(','))
+  .action(async (options: CommonOptions & CrashOptions) => {
+    await runReport(options, (context) => runCrashMachines(context, options));
   });
 
 withCommon(program.command('held-locks').alias('w4'))

@@ -22,6 +22,7 @@ const message = (kind: string, text = ''): Entry => ({ type: 'message', kind, te
 const outage: Entry = { type: 'fault', causes: ['outage'] };
 const closed: Entry = { type: 'closed' };
 const lost = message('error LOCKD_LOST');
+const created = (id: string): Entry => message('warning LOCKD_NEW_CLUSTER', `cluster ${id} was created automatically`);
 const counted = message('warning LOCKD_LOST', '(2 times since the last warning)');
 
 type Case = [what: string, isViolation: boolean, entries: Entry[]];
@@ -138,6 +139,8 @@ test.each<Case>([
   ['a lost lock in a stall of the machine', false, [lost, { type: 'overload', sinceNs: 0 }]],
   ['a lost lock before a stall', true, [lost, { type: 'overload', sinceNs: 1 }]],
   ['an unlisted message', true, [outage, message('log refused a peer'), { type: 'overload', sinceNs: 0 }]],
+  ['the creation of the first cluster', false, [created('a'), created('a')]],
+  ['the creation of a second cluster', true, [outage, created('a'), created('b')]],
   ['a closed client without SIGTERM', true, [outage, message('error LOCKD_CLOSED')]],
 ])('%s is unexplained: %s', (_, isViolation, entries) => {
   expect(failed(...entries)).toEqual(isViolation ? ['messages explained'] : []);

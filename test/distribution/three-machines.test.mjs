@@ -16,9 +16,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { root } from '../../scripts/lib/root.mjs';
-import { until } from '../../tools/testkit/index.js';
+import { machines, until, whyNoMachines } from '../../tools/testkit/index.js';
 import { archive } from './archive.ts';
-import { machines, whyNoMachines } from './machines.mjs';
 
 /** Only guards against a hang. */
 const HANG_MS = 400_000;

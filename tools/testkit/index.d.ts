@@ -114,3 +114,19 @@ export class Release {
 
 /** How many random cases to try: a fifth of `full` in `npm test`, and all of them in CI and in direct runs. */
 export function sampleSize(full: number): number;
+
+/** Returns why this system cannot have `machines`, or undefined. */
+export function whyNoMachines(): string | undefined;
+
+/** Starts a command on machine N, or with 0 outside the machines, where the link of machine N is `portN`. */
+export type RunOnMachine = (
+  machine: number,
+  command: readonly string[],
+  options: SpawnOptions & { readonly cwd: string },
+) => Subprocess;
+
+/** Creates machines with the addresses 10.0.0.N, each in a network namespace. The cleanups end them. */
+export function machines(
+  context: { readonly onTestFinished: (cleanup: () => Promise<unknown>) => void },
+  count: number,
+): Promise<RunOnMachine>;

@@ -1,3 +1,4 @@
+export { machines, whyNoMachines } from './machines.js';
 export { claimPorts, freePorts, neighbouringPorts, reservePorts } from './ports.js';
 export { BUILT_LOCKD, jsonLines, LOCKD_BIN, LockdProcess, lockd, runCli, Subprocess } from './processes.js';
 export { firstUnlessFull, Release, releasesSince, upgradesSince } from './release.js';

@@ -59,8 +59,8 @@ export class Cluster {
   readonly events: ClusterEvent[] = [];
   /** The spare node. At first it is not a member and does not run. */
   readonly spare: NodeProcess;
-  /** Set if the nodes are embedded instances. `bin` is the `lockd` program with which `lockd init` is run. */
-  readonly embedded: { readonly secret: string; readonly bin: string } | undefined;
+  /** Set if the nodes are embedded instances. `bin` runs `lockd init`, and is undefined with `autoInit`. */
+  readonly embedded: { readonly secret: string; readonly bin: string | undefined } | undefined;
   readonly #founders: ReadonlyMap<string, NodeProcess>;
   readonly #pollers = new Map<string, Poller>();
   readonly #peerProxies = new Map<string, string>();
@@ -160,7 +160,8 @@ export class Cluster {
       random,
       clockFor,
       adapt = (spec) => spec,
-    }: Pick<ClusterOptions, 'nodes' | 'bin' | 'directory' | 'random' | 'clockFor'> & {
+    }: Pick<ClusterOptions, 'nodes' | 'directory' | 'random' | 'clockFor'> & {
+      readonly bin: string | undefined;
       /** Makes an instance run another program. */
       readonly adapt?: (spec: NodeSpec) => NodeSpec;
     },
@@ -215,7 +216,7 @@ export class Cluster {
   async start(): Promise<void> {
     await Promise.all([...this.#founders.values()].map((node) => node.start()));
     const ports = [...this.#founders.values()].map(({ spec }) => spec.clientPort);
-    if (this.embedded !== undefined) await initInstances(this.embedded.bin, this.embedded.secret, ports);
+    if (this.embedded?.bin !== undefined) await initInstances(this.embedded.bin, this.embedded.secret, ports);
     for (const name of this.#founders.keys()) this.#watch(name);
   }
 

@@ -66,7 +66,8 @@ async function fillThreadPool(forMs: number): Promise<void> {
 
 const locks = await embed({
   ...options,
-  ...(options.peers === 'this-machine' ? { onCrash: 'release' } : { minVoters: 3 }),
+  autoInit: true,
+  onCrash: 'release',
   sessionTtl: settings.ttlMs,
   releaseTimeout: '2s',
   log: createLogger({ level: 'info', format: 'json', write: writeLog }),

@@ -46,6 +46,8 @@ export class MessageCheck {
   readonly #suspects: Message[] = [];
   #overloadedUntilNs = 0;
   #ofOverload = 0;
+  /** The cluster that `autoInit` has created first. New processes warn of it too. */
+  #firstCluster: string | undefined;
 
   /** A cause still explains messages for one session TTL after the applications have recovered. */
   constructor(originNs: number, ttlNs: number) {
@@ -81,6 +83,8 @@ export class MessageCheck {
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
     this.#findings.judged++;
     if (OF_CONTAINER.includes(kind) || (kind === 'error LOCKD_CLOSED' && this.#stopping.has(by))) return;
+    if (kind === 'warning LOCKD_NEW_CLUSTER' && (this.#firstCluster ??= clusterIn(message)) === clusterIn(message))
+      return;
     // A session outlasts two thirds of its TTL without contact, so no brief fault explains its loss.
     const isEarlyLoss = kind === 'event lost' && atNs - (this.#servedNs.get(nameOf(by)) ?? -Infinity) < this.#ttlNs / 2;
     const causes = isEarlyLoss ? undefined : EXPLAINED_BY[kind];
@@ -96,4 +100,8 @@ export class MessageCheck {
     const at = ((atNs - this.#originNs) / 1e9).toFixed(1);
     this.#findings.add(kind, `no fault explains "${kind}" in ${by} at ${at} s: ${text}`, []);
   }
+}
+
+function clusterIn({ text }: Message): string {
+  return /cluster (\S+)/.exec(text)?.[1] ?? text;
 }

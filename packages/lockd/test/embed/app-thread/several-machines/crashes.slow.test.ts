@@ -52,7 +52,7 @@ describe.skipIf(process.platform !== 'linux')("onCrash: 'release' on several mac
     await expectFreed(guest, waiter);
 
     for (const machine of [0, 1, 2]) {
-      const folder = join(dataDirOf(machine), 'member', 'history');
+      const folder = join(dataDirOf(machine), 'history');
       const recorded = () => readdirSync(folder).map((file) => readFileSync(join(folder, file), 'utf8'));
       await until("the node's own record of the crash", () => recorded().join().includes('"isCrash":true'), HANG_MS);
     }

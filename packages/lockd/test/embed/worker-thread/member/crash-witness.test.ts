@@ -10,7 +10,7 @@ import { ClientClock, clientRandom, simulatedTransport } from '../../../../src/t
 import { clientOf } from '../../kubernetes/examples.ts';
 import { Fleet, type Instance } from './fleet.ts';
 
-const TTL_MS = 20_000;
+const TTL_MS = 10_000;
 
 /** A cluster whose leader is `a`. The last host has the life sockets, and a process of it holds the lock `job`. */
 async function holding(hosts = ['a', 'b', 'c'], options = {}) {
@@ -126,7 +126,7 @@ describe('after a crash', () => {
     holder.kill();
     witness.check();
     instances[0]?.kill();
-    expect(await msUntilGrant()).toBeLessThan(TTL_MS / 4);
+    expect(await msUntilGrant()).toBeLessThan(TTL_MS / 2);
   });
 
   test('a second crash during the report of the first is reported too', async () => {
@@ -184,7 +184,7 @@ describe('a live holder keeps its lock', () => {
     sockets.set('holder', () => true);
     witness.check();
     await fleet.time.pass(afterMs);
-    holder.process.stall(4e6);
+    holder.process.stall(3e6);
     if (isFailover) instances[0]?.kill();
     else holder.disconnect();
     await fleet.time.pass(6000);
@@ -243,9 +243,10 @@ describe('reports', () => {
     const sessionsWith = vi.spyOn(LockTable.prototype, 'sessionsWith');
     await fleet.ask('a', 'witness', { suspected: ['holder here'], ended: [], term: 0 });
     const [session] = sessionsWith.mock.results[0]!.value;
-    Object.defineProperty(session, 'highestSeq', { get: () => 0, set() {} });
+    const outdated = new Proxy(session, { get: (_, key) => (key === 'highestSeq' ? session[key] - 1 : session[key]) });
+    sessionsWith.mockImplementation(() => (session.isDead ? [] : [outdated]));
     holder.kill();
     witness.check();
-    expect(await msUntilGrant()).toBeCloseTo((7 / 6) * TTL_MS, -3.5);
+    expect(await msUntilGrant()).toBeCloseTo((7 / 6) * TTL_MS, -3);
   });
 });

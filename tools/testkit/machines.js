@@ -1,7 +1,8 @@
 // Machines on a private network, each in a network namespace. Creating them needs no root.
 
 import { spawnSync } from 'node:child_process';
-import { Subprocess, until } from '../../tools/testkit/index.js';
+import { Subprocess } from './processes.js';
+import { until } from './until.js';
 
 const IS_ROOT = process.getuid?.() === 0;
 const UNSHARE = [...(IS_ROOT ? [] : ['--map-root-user']), '--net', '--mount', 'sh', '-ec'];
@@ -23,13 +24,11 @@ const setUp = (count) => `
     ip -n m$n addr add 10.0.0.$n/24 dev eth0
   done`;
 
-/** Returns why this system cannot have such machines, or undefined. */
 export function whyNoMachines() {
   if (process.env.CI_REQUIRE_ALL === '1' || spawnSync('unshare', [...UNSHARE, setUp(1)], { env }).status === 0) return;
   return 'needs unshare, ip, and the right to create namespaces';
 }
 
-/** Resolves to a function that starts a command on machine N, or with 0 outside the machines. */
 export async function machines({ onTestFinished }, count) {
   const network = new Subprocess('unshare', [...UNSHARE, `${setUp(count)}\necho up\nexec cat`], { env });
   onTestFinished(() => network.stop());
