@@ -55,8 +55,10 @@ export interface LifeSystem {
 }
 
 /** Rejects with the reason if the end of this process could not be proved. */
-export async function openLife(dataDir: string): Promise<Life> {
+export async function openLife(dataDir: string, isOneMachine = true): Promise<Life> {
   refuseUnsupported();
+  // Cloned machines share their process IDs and their host name.
+  if (process.platform !== 'linux' && !isOneMachine) throw new Error('on several machines, the proof needs Linux');
   if (process.platform !== 'linux') return { text: `${process.pid} ${machineName()}`, close() {} };
   if (!Object.values(SAFE_FILE_SYSTEMS).includes(statfsSync(dataDir).type))
     throw new Error(`${dataDir} is on none of these file systems: ${Object.keys(SAFE_FILE_SYSTEMS).join(', ')}`);

@@ -65,11 +65,12 @@ describe.runIf(process.platform === 'linux')('a life socket', () => {
 });
 
 test.each(['darwin', 'win32'] as const)(
-  'on %s, the proof is a free process ID of the same machine',
+  'on %s, the proof is a free process ID, and only for one machine',
   async (platform) => {
     const { pid } = spawnSync(process.execPath, ['-v']);
     const dataDir = temporaryDirectory();
     vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
+    await expect(openLife(dataDir, false)).rejects.toThrow('on several machines, the proof needs Linux');
     const { text } = await openLife(dataDir);
     const ended = text.replace(/\d+/, String(pid));
     const lives = [ended, text, `${ended}2`, `-${ended}`];

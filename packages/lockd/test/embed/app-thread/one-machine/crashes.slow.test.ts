@@ -112,14 +112,7 @@ test('after a rollback of the host to 0.6.0, a holder keeps its lock, and warns'
   expect(await old.call('isFree', 'job')).toBe(false);
 });
 
-test('a wrong value is refused, and on several machines the option warns without Linux', async () => {
-  const { start, options } = await machine();
+test('a wrong value is refused', async () => {
+  const { start } = await machine();
   await expect(start({ onCrash: true as never })).rejects.toThrow("`onCrash` must be 'keep' or 'release'");
-  const preload = join(temporaryDirectory(), 'macos.cjs');
-  // The worker thread must load the native module of the real system.
-  const onMacOs = "Object.defineProperty(process, 'platform', { value: 'darwin' })";
-  writeFileSync(preload, `if (require('node:worker_threads').isMainThread) ${onMacOs}`);
-  const several = { ...options, peers: '127.0.0.1', secret: '6f1d0c9a47b2e8355d90ab1c72e4f68b' };
-  const instance = await startWorker(several, `--require ${JSON.stringify(preload)}`);
-  expect(await instance.end('exit')).toMatch(/LOCKD_NO_CRASH_PROOF.*on darwin.*several machines need Linux/);
 });

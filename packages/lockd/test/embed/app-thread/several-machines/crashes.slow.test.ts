@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { neighbouringPorts, Release, runCli, until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -54,7 +54,11 @@ describe.skipIf(process.platform !== 'linux')("onCrash: 'release' on several mac
     for (const machine of [0, 1, 2]) {
       const folder = join(dataDirOf(machine), 'history');
       const recorded = () => readdirSync(folder).map((file) => readFileSync(join(folder, file), 'utf8'));
-      await until("the node's own record of the crash", () => recorded().join().includes('"isCrash":true'), HANG_MS);
+      await until(
+        "the node's own record of the crash",
+        () => existsSync(folder) && recorded().join().includes('"isCrash":true'),
+        HANG_MS,
+      );
     }
     expect(await cli(1, 'why', 'job')).toContain('its process crashed');
     expect(await cli(2, 'history', 'job')).toContain('the process crashed');
@@ -89,6 +93,6 @@ describe.skipIf(process.platform !== 'linux')("onCrash: 'release' on several mac
     await other.call('cycle', 'elected');
     const follower = await startOld(0);
     await expectFreed(await start(1), follower);
-    expect(await cli(0, 'why', 'job')).toContain('its process crashed');
+    expect(await cli(2, 'why', 'job')).toContain('its process crashed');
   });
 });
