@@ -16,7 +16,7 @@ async function machines(count: number) {
   const dataDirOf = (machine: number) => join(directory, String(machine));
   return {
     dataDirOf,
-    start(machine: number, more: Partial<EmbedOptions> = {}, module?: string) {
+    start: (machine: number, more: Partial<EmbedOptions> = {}, module?: string) => {
       const own = { port: first + machine, dataDir: dataDirOf(machine) };
       return startWorker({ peers, secret, sessionTtl: '10m', onCrash: 'release', ...own, ...more }, '', module);
     },

@@ -45,7 +45,7 @@ async function holding(hosts = ['a', 'b', 'c'], options = {}) {
   }
 
   function witnessAt({ controller, environment }: Instance) {
-    const askLeader = vi.fn(controller.reportCrashes.bind(controller));
+    const askLeader = vi.fn<typeof controller.reportCrashes>((report) => controller.reportCrashes(report));
     const witness = new CrashWitness({
       clock: environment.node.clock,
       log: { warn: logged },
@@ -80,7 +80,7 @@ describe('after a crash', () => {
   test.each([
     ['a follower', ['a', 'b', 'c']],
     ['the only voter', ['a']],
-    ['an instance that is no member', [...'abcdefghijk']],
+    ['an instance that is no member', 'abcdefghijk'.split('')],
   ])('%s frees the lock, removes the socket, and then rests', async (role, hosts) => {
     const { fleet, instances, holder, witness, sockets, msUntilGrant } = await holding(hosts);
     expect(instances.at(-1)?.controller.service === undefined).toBe(role.includes('no member'));
