@@ -13,6 +13,7 @@ import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-
 import { type FleetOptions, type LearnersOptions, runFleet, runLearners } from './scenarios/fleet.ts';
 import { runHeldLocks } from './scenarios/held-locks.ts';
 import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
+import { type MemoryOptions, runMemory } from './scenarios/memory.ts';
 import { type NetworkLatencyOptions, runNetworkLatency } from './scenarios/network-latency.ts';
 import { runSchedules, type SchedulesOptions } from './scenarios/schedules.ts';
 import { runStability, type StabilityOptions } from './scenarios/stability.ts';
@@ -216,7 +217,7 @@ withRounds(program.command('with-lock'), '1,16,256')
   .description(
     'withLock beside redlock.using: standalone, embedded, with the release in the background, and when quiet',
   )
-  .option('--quiet-seconds <s>', 'measured time of each fresh cluster at 20 calls a second; 0 skips this', count, 10)
+  .option('--quiet-seconds <s>', 'measured time of each call at 20 calls a second; 0 skips this', count, 3)
   .option('--only <list>', 'calls whose name contains one of these texts', (text: string) => text.split(','))
   .action(async (options: RoundsOptions & { quietSeconds: number; only?: readonly string[] }) => {
     const chosen = { ...options, ...timingOf(options), quietMs: options.quietSeconds * 1000 };
@@ -294,11 +295,18 @@ withCommon(program.command('limits'))
   });
 
 withCommon(program.command('embedded-gaps'))
-  .description('embed() through deploys, scaling, kill -9 and PM2: longest gap in grants, and the cost when idle')
-  .option('--short', 'one deploy of each kind instead of 20, and a brief idle measurement')
-  .option('--only <list>', 'rows whose name contains one of these texts, or idle', (text: string) => text.split(','))
+  .description('embed() through deploys, scaling, kill -9 and PM2: longest gap in grants')
+  .option('--short', 'one deploy of each kind instead of 20')
+  .option('--only <list>', 'rows whose name contains one of these texts', (text: string) => text.split(','))
   .action(async (options: CommonOptions & EmbeddedGapsOptions) => {
     await runReport(options, (context) => runEmbeddedGaps(context, options));
+  });
+
+withCommon(program.command('memory'))
+  .description('resident memory of an idle process in each role, above that of Node.js alone')
+  .option('--rest <s>', 'long by default, because V8 compiles an idle node’s code for its first minutes', count, 120)
+  .action(async (options: CommonOptions & MemoryOptions) => {
+    await runReport(options, (context) => runMemory(context, options));
   });
 
 withCommon(program.command('fleet'))

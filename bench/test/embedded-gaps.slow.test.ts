@@ -9,5 +9,5 @@ test('lock holders never overlap and fencing tokens increase while embedded inst
 
   const { data } = await runEmbeddedGaps({ scratch, log: () => undefined }, options);
 
-  expect(data).toMatchObject({ gaps: { length: 2 }, idle: [] });
+  expect(data).toMatchObject({ gaps: { length: 2 } });
 }, 600_000);

@@ -30,7 +30,7 @@ function working(data: unknown) {
 test('the with-lock benchmark acquires and releases locks without errors on standalone and embedded lockd, and with proper-lockfile', async () => {
   const { data } = await runWithLock(contextOfTest(), {
     ...BRIEF,
-    quietMs: 0,
+    quietMs: BRIEF.measureMs,
     only: ['withLock', 'on lockd', 'lockfile'],
   });
   expect(working(data)).toEqual([
@@ -42,6 +42,14 @@ test('the with-lock benchmark acquires and releases locks without errors on stan
     "withLock, embed() with 'this-machine'",
     'proper-lockfile',
   ]);
+  const { warm, fresh } = data as { warm: Row[]; fresh: Row[] };
+  expect(working({ rows: warm })).toEqual([
+    'withLock',
+    'withLock, embed() on the leader',
+    'withLock, embed() on a follower',
+    "withLock, embed() with 'this-machine'",
+  ]);
+  expect(working({ rows: fresh })).toEqual(['withLock']);
 }, 600_000);
 
 test('the benchmark option --against measures throughput, quiet calls and failover in both builds', async () => {

@@ -31,6 +31,8 @@ export interface DriverSpec {
   readonly library?: string;
   /** The retry options of `redlock` or `proper-lockfile`, as that package takes them. */
   readonly retry?: Readonly<Record<string, number | boolean>>;
+  /** The options of ioredis. By default, auto-pipelining is on, which is faster under load. */
+  readonly redisOptions?: { readonly enableAutoPipelining?: boolean };
   readonly clientOptions?: Pick<ClientOptions, 'awaitRelease' | 'secret'>;
   readonly embedOptions?: Pick<EmbedOptions, 'port' | 'secret' | 'dataDir' | 'onCrash'>;
 }

@@ -51,7 +51,7 @@ function createRedlock(clients: readonly object[], settings?: object): Redlock {
  */
 export async function connectRedlock(spec: DriverSpec, { ttlMs }: ConnectOptions): Promise<SectionDriver> {
   const { Redis } = await import('ioredis');
-  const clients = spec.endpoints.map((url) => new Redis(url, { enableAutoPipelining: true }));
+  const clients = spec.endpoints.map((url) => new Redis(url, spec.redisOptions ?? { enableAutoPipelining: true }));
   await Promise.all(clients.map((client) => client.ping()));
   const redlock = createRedlock(clients, spec.retry);
   const runUnawaited = async (_worker: number, name: string, body = empty): Promise<void> => {

@@ -3,25 +3,20 @@ import { reservePorts, runCli, until } from '@lockd/testkit';
 import { type Application, bundleLibrary, DEADLINE_MS, type Gap, withApplication } from '../embedded/application.ts';
 import { Fleet, type Instance, type Role } from '../embedded/fleet.ts';
 import { hasPm2, Pm2 } from '../embedded/pm2.ts';
-import { readProcessUsage } from '../measure/process-cpu.ts';
-import { median } from '../measure/statistics.ts';
 import { pause } from '../processes/children.ts';
-import { formatCount, formatMebibytes, formatNumber } from '../report/format.ts';
+import { formatCount, formatNumber } from '../report/format.ts';
 import { ABSENT, type Findings, type Table } from '../report/report.ts';
 import type { LockdStatus } from '../systems/lockd-system.ts';
 import type { Context } from './context.ts';
 
 export interface EmbeddedGapsOptions {
-  /** Whether to run one deploy of each kind, and to measure the idle cost only briefly. */
+  /** Whether to run only one deploy of each kind. */
   readonly short?: boolean;
   /** Runs only the measurements whose name contains one of these strings. */
   readonly only?: readonly string[];
 }
 
-/** The parameters of a full run. `restMs` is long because V8 compiles an idle node's code for its first minutes. */
-const FULL = { deploys: 20, restMs: 120_000 };
-const SHORT = { deploys: 1, restMs: 2000 };
-const IDLE = 'idle cost';
+const DEPLOYS = 20;
 
 interface Measured extends Gap {
   /** The time from killing an instance until the cluster has three running voters again. */
@@ -37,19 +32,13 @@ interface Event {
 
 type Row = Pick<Event, 'name' | 'targetMs'> & Measured;
 
-interface IdleCost {
-  readonly name: string;
-  readonly rssBytes: number;
-}
-
 /**
  * Measures gaps between grants while embedded instances are deployed, scaled and killed under load. Rejects if a
  * guarantee is violated. A long gap is only reported.
  */
 export async function runEmbeddedGaps(context: Context, { short, only }: EmbeddedGapsOptions): Promise<Findings> {
-  const size = short === true ? SHORT : FULL;
   const isChosen = (name: string): boolean => only?.some((text) => name.includes(text)) ?? true;
-  const chosen = eventsOf(size.deploys).filter(({ name }) => isChosen(name));
+  const chosen = eventsOf(short === true ? 1 : DEPLOYS).filter(({ name }) => isChosen(name));
   const events = hasPm2() ? chosen : chosen.filter(({ needsPm2 }) => needsPm2 !== true);
   const notes = events.length < chosen.length ? ['PM2 left out: `pm2` is not on the PATH (npm install -g pm2)'] : [];
   const library = await bundleLibrary();
@@ -59,11 +48,8 @@ export async function runEmbeddedGaps(context: Context, { short, only }: Embedde
     context.log(`${name}: ${formatCount(measured.longestMs)} ms without a grant`);
     rows.push({ name, targetMs, ...measured });
   }
-  const idle = isChosen(IDLE)
-    ? await withApplication(context.scratch, library, (application) => idleCosts(application, size))
-    : [];
-  const tables = [gapTable(rows), idleTable(idle, size)].filter((table) => table.rows.length > 0);
-  return { title: 'Embedded instances', systems: [], tables, charts: [], notes, data: { gaps: rows, idle } };
+  const tables = rows.length === 0 ? [] : [gapTable(rows)];
+  return { title: 'Embedded instances', systems: [], tables, charts: [], notes, data: { gaps: rows } };
 }
 
 function eventsOf(deploys: number): readonly Event[] {
@@ -189,34 +175,6 @@ async function hostOf(port: number, dataDir: string): Promise<number> {
   return await until('lockd status', look, DEADLINE_MS, 500);
 }
 
-/**
- * Measures the idle memory use of eleven embedded instances (ten are cluster members) and one plain client.
- */
-async function idleCosts(application: Application, { restMs }: typeof FULL): Promise<IdleCost[]> {
-  const fleet = new Fleet(application, false);
-  try {
-    await fleet.create(10);
-    await fleet.add(1);
-    const sdk = fleet.startClient(false);
-    await application.ready(sdk);
-    await pause(restMs);
-    const pidsOf = async (role: Role): Promise<number[]> => (await fleet.withRole(role)).map(({ child }) => child.pid);
-    const groups = Object.entries({
-      'the SDK alone': [sdk.pid],
-      'an instance without a node': await pidsOf('no node'),
-      'a learner': await pidsOf('learner'),
-      'a follower': await pidsOf('follower'),
-      'the leader of ten': await pidsOf('leader'),
-    });
-    return groups.map(([name, pids]) => ({
-      name,
-      rssBytes: median(pids.map((pid) => readProcessUsage(pid)?.rssBytes ?? Number.NaN)),
-    }));
-  } finally {
-    await fleet.close();
-  }
-}
-
 function gapTable(rows: readonly Row[]): Table {
   const missed = rows.filter(({ longestMs, targetMs }) => longestMs > targetMs).map(({ name }) => name);
   return {
@@ -236,15 +194,5 @@ function gapTable(rows: readonly Row[]): Table {
       "Every instance starts with a new address and an empty data directory, except in the rolling restart, which keeps both. A deploy replaces three, and waits for `cluster.settled()` and `close()`. Under PM2, `peers` is `'this-machine'`.",
       'All processes share this machine, so those that start compete with the voters for its cores. They load the bundle that users install.',
     ],
-  };
-}
-
-function idleTable(costs: readonly IdleCost[], { restMs }: typeof FULL): Table {
-  const sdkBytes = costs[0]?.rssBytes ?? 0;
-  return {
-    title: 'Memory of an idle process',
-    columns: ['process', 'resident MiB', 'MiB more than the SDK'],
-    rows: costs.map(({ name, rssBytes }) => [name, formatMebibytes(rssBytes), formatMebibytes(rssBytes - sdkBytes)]),
-    notes: [`Whole processes with one session each, measured after ${restMs / 1000} s of rest.`],
   };
 }

@@ -5,7 +5,7 @@ import { formatMillis } from '../report/format.ts';
 import type { Findings, Table } from '../report/report.ts';
 import { embedCluster, embedOnThisMachine } from '../systems/embedded-system.ts';
 import { lockdSystem } from '../systems/lockd-system.ts';
-import { redlockSystem } from '../systems/redis-system.ts';
+import { defaultRedisSystem, redlockSystem } from '../systems/redis-system.ts';
 import type { LockSystem, RunningSystem } from '../systems/system.ts';
 import { type Context, freshPrefix, isLeftOut } from './context.ts';
 import { measure } from './measure.ts';
@@ -23,7 +23,7 @@ import {
 } from './paired.ts';
 
 export interface WithLockOptions extends PairedOptions {
-  /** How long each newly started cluster is measured at a low request rate. 0 skips that measurement. */
+  /** How long a call is measured at a low request rate, in each round. 0 skips those measurements. */
   readonly quietMs: number;
   /** Measures only the locking APIs whose name contains one of these strings. */
   readonly only?: readonly string[];
@@ -34,18 +34,26 @@ interface Call extends Omit<DriverSpec, 'endpoints'> {
   readonly name: string;
   readonly system: LockSystem;
   /** Whether the API is also measured at a low request rate, on newly started servers. */
-  readonly isQuietToo?: true;
+  readonly isFreshToo?: true;
 }
 
-const BASELINE = 'redlock.using on Redis';
-const UNAWAITED_BASELINE = 'redlock on Redis, release not awaited';
+const BASELINE = 'redlock.using on 3 synced Redis';
+const ONE_REDIS = 'redlock.using on 1 default Redis';
+const UNAWAITED_BASELINE = 'redlock on 3 Redis, release not awaited';
 const UNAWAITED = 'withLock, awaitRelease: false';
 const LOCKFILE = 'proper-lockfile';
 const lockd = lockdSystem({ nodes: 3 });
 
+const DESCRIPTIONS = new Map([
+  [lockd, '3 nodes, every write synced on a majority'],
+  [redlockSystem, '3 independent servers, appendfsync always; redlock 5 and ioredis with auto-pipelining'],
+  [defaultRedisSystem, `${defaultRedisSystem.description}; redlock 5 and ioredis, also with their defaults`],
+]);
+
 const CALLS: readonly Call[] = [
-  { name: BASELINE, system: redlockSystem, type: 'redlock-using', isQuietToo: true },
-  { name: 'withLock', system: lockd, type: 'with-lock', isQuietToo: true },
+  { name: BASELINE, system: redlockSystem, type: 'redlock-using', isFreshToo: true },
+  { name: ONE_REDIS, system: defaultRedisSystem, type: 'redlock-using', redisOptions: {} },
+  { name: 'withLock', system: lockd, type: 'with-lock', isFreshToo: true },
   { name: 'redlock.using on lockd', system: lockd, type: 'redlock-on-lockd' },
   { name: UNAWAITED_BASELINE, system: redlockSystem, type: 'redlock-unawaited' },
   { name: UNAWAITED, system: lockd, type: 'with-lock', clientOptions: { awaitRelease: false } },
@@ -55,6 +63,8 @@ const EMBEDDED = {
   follower: 'withLock, embed() on a follower',
   machine: "withLock, embed() with 'this-machine'",
 } as const;
+/** The calls that are compared when warm and quiet, which is how most applications use a lock. */
+const WARM: readonly string[] = [ONE_REDIS, BASELINE, 'withLock', ...Object.values(EMBEDDED)];
 
 /**
  * The baseline of each lock API that is not compared with the default baseline, `redlock.using`. That comparison would
@@ -69,10 +79,10 @@ function baselineOf(name: string): string {
 export async function runWithLock(context: Context, options: WithLockOptions): Promise<Findings> {
   const notes: string[] = [];
   const isChosen = (name: string): boolean => options.only?.some((text) => name.includes(text)) ?? true;
-  const systems = [lockd, redlockSystem].filter((system) => !isLeftOut(context, system, notes));
+  const systems = [...DESCRIPTIONS.keys()].filter((system) => !isLeftOut(context, system, notes));
   const calls = CALLS.filter(({ name, system }) => systems.includes(system) && isChosen(name));
   const versions = new Map<LockSystem, string>();
-  const rows = await withCleanups(async (cleanups) => {
+  const { rows, warm } = await withCleanups(async (cleanups) => {
     const running = new Map<LockSystem, RunningSystem>();
     const contenders: Contender[] = [];
     for (const call of calls) {
@@ -82,32 +92,33 @@ export async function runWithLock(context: Context, options: WithLockOptions): P
       contenders.push(await connectCall(cleanups, call, system, options.workers));
     }
     contenders.push(...(await inProcessContenders(context, cleanups, options.workers, isChosen)));
-    return measureInTurns(context, contenders, options);
+    return {
+      rows: await measureInTurns(context, contenders, options),
+      warm: options.quietMs === 0 ? [] : await measureWarm(context, contenders, options),
+    };
   });
-  const quietCalls = options.quietMs === 0 ? [] : calls.filter(({ isQuietToo }) => isQuietToo);
-  const quiet = await measureQuiet(context, quietCalls, options);
+  const freshCalls = options.quietMs === 0 ? [] : calls.filter(({ isFreshToo }) => isFreshToo);
+  const fresh = await measureFresh(context, freshCalls, options);
   return {
     title: 'withLock beside redlock.using',
     systems: [...versions].map(([system, version]) => ({
       name: system.name,
       version,
-      description:
-        system === lockd
-          ? '3 nodes, every write synced on a majority'
-          : '3 independent servers, appendfsync always; redlock 5 and ioredis with auto-pipelining',
+      description: DESCRIPTIONS.get(system) ?? system.description,
     })),
     tables: [
+      warmTable(warm, options),
+      freshTable(fresh, options),
       throughputTable('Critical sections with an empty body', '× baseline', rows, options),
-      ...(quiet.length === 0 ? [] : [freshTable(quiet, options)]),
-    ],
+    ].filter((table) => table.rows.length > 0),
     charts: [],
     notes: [
       ...notes,
-      "The baseline is redlock.using on Redis, except that a release that is not awaited is compared with Redlock's that is not awaited, and 'this-machine' with proper-lockfile.",
-      'Redis syncs every write here, which is not its default. proper-lockfile syncs nothing, and has no fencing tokens and no queue.',
-      "With embed(), the client's CPU time includes its own node, and connections use TLS. 'this-machine' has one node, so it is not replicated.",
+      "The baseline of the throughput is redlock.using on 3 synced Redis, except that a release that is not awaited is compared with Redlock's that is not awaited, and 'this-machine' with proper-lockfile.",
+      'All processes run on this machine, so a real network adds its round trips. proper-lockfile syncs nothing, and has no fencing tokens and no queue.',
+      "Plain withLock calls standalone nodes. With embed(), the client's CPU time includes its own node. The leader and the follower are two of three instances, which use TLS. 'this-machine' has one node, so it is not replicated.",
     ],
-    data: { rows, quiet },
+    data: { rows, warm, fresh },
   };
 }
 
@@ -119,7 +130,7 @@ async function start(context: Context, cleanups: Cleanups, system: LockSystem): 
 
 async function connectCall(
   cleanups: Cleanups,
-  { name, system: _system, isQuietToo: _isQuietToo, ...spec }: Call,
+  { name, system: _system, isFreshToo: _isFreshToo, ...spec }: Call,
   system: RunningSystem,
   workers: readonly number[],
 ): Promise<Contender> {
@@ -153,11 +164,18 @@ async function inProcessContenders(
   return contenders;
 }
 
+/** Measures latency at a low request rate, in the processes that have just run under load. */
+function measureWarm(context: Context, all: readonly Contender[], options: WithLockOptions): Promise<readonly Row[]> {
+  const contenders = all.filter(({ name }) => WARM.includes(name)).map((each) => ({ ...each, baseline: ONE_REDIS }));
+  const timing = { ...options, workers: [1], measureMs: options.quietMs };
+  return measureInTurns(context, contenders, timing, { intervalMs: 1000 / QUIET_CALLS_PER_SECOND });
+}
+
 /**
  * Measures latency at a low request rate. Each round starts new servers and a new client, so that V8 has compiled
  * little of their code.
  */
-async function measureQuiet(
+async function measureFresh(
   context: Context,
   calls: readonly Call[],
   options: WithLockOptions,
@@ -186,7 +204,12 @@ async function measureQuiet(
   return cells.map(([, row]) => row);
 }
 
+function warmTable(rows: readonly Row[], { repeats, quietMs }: WithLockOptions): Table {
+  const method = `The time of a whole call with an empty body, after the throughput was measured. Medians of ${repeats} rounds of ${quietMs / 1000} s, in which the calls take turns.`;
+  return quietTable('in warm processes', 'speed × 1 Redis', rows, method);
+}
+
 function freshTable(rows: readonly Row[], { repeats, quietMs }: WithLockOptions): Table {
   const method = `The time of a whole call, during the first ${quietMs / 1000} s of new servers and a new client. Medians of ${repeats} rounds.`;
-  return quietTable('in fresh processes', 'speed × redlock.using', rows, method);
+  return quietTable('in fresh processes', 'speed × 3 Redis', rows, method);
 }

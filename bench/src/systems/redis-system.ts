@@ -7,6 +7,9 @@ import { startChild, tailOf, waitUntil } from '../processes/children.ts';
 import type { Scratch } from '../processes/scratch.ts';
 import type { LockSystem, RunningSystem, ServerProcess } from './system.ts';
 
+const SYNCED = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
+const VOLATILE = ['--appendonly', 'no', '--save', ''];
+
 function unavailable(): string | undefined {
   return programVersion('redis-server', ['--version']) === undefined
     ? 'Redis is not installed (Debian: apt-get install redis-server)'
@@ -21,7 +24,7 @@ export const redisSystem: LockSystem = {
   name: 'Redis',
   description: '1 server, not replicated, appendfsync always; SET NX PX and a comparing release (contended: polling)',
   unavailable,
-  start: (scratch) => startRedis(scratch, 'Redis', 'redis', 1),
+  start: (scratch) => startRedis(scratch, 'Redis', 'redis', 1, SYNCED),
 };
 
 /**
@@ -32,7 +35,7 @@ export const redlockSystem: LockSystem = {
   name: 'Redlock',
   description: '3 independent servers, appendfsync always; SET NX PX on all, held with a majority (contended: polling)',
   unavailable,
-  start: (scratch) => startRedis(scratch, 'Redlock', 'redlock', 3),
+  start: (scratch) => startRedis(scratch, 'Redlock', 'redlock', 3, SYNCED),
 };
 
 /** One Redis server that keeps its locks only in memory, which is the fastest way to run Redis. */
@@ -40,7 +43,15 @@ export const volatileRedisSystem: LockSystem = {
   name: 'Redis',
   description: '1 server, not replicated, no persistence: a restart loses all locks',
   unavailable,
-  start: (scratch) => startRedis(scratch, 'Redis', 'redis', 1, { isDurable: false }),
+  start: (scratch) => startRedis(scratch, 'Redis', 'redis', 1, VOLATILE),
+};
+
+/** One Redis server as it is installed. It saves a snapshot now and then, and syncs no write. */
+export const defaultRedisSystem: LockSystem = {
+  name: 'Redis',
+  description: '1 server with its default settings: not replicated, and no write is synced',
+  unavailable,
+  start: (scratch) => startRedis(scratch, 'Redis', 'redis', 1, []),
 };
 
 async function startRedis(
@@ -48,7 +59,7 @@ async function startRedis(
   name: string,
   type: 'redis' | 'redlock',
   servers: number,
-  { isDurable } = { isDurable: true },
+  settings: readonly string[],
 ): Promise<RunningSystem> {
   const directory = scratch.make(type);
   const firstPort = await reservePorts(servers);
@@ -58,22 +69,7 @@ async function startRedis(
     mkdirSync(home);
     return startChild(
       'redis-server',
-      [
-        '--bind',
-        '127.0.0.1',
-        '--port',
-        String(firstPort + index),
-        '--dir',
-        home,
-        '--appendonly',
-        isDurable ? 'yes' : 'no',
-        '--appendfsync',
-        'always',
-        '--save',
-        '',
-        '--daemonize',
-        'no',
-      ],
+      ['--bind', '127.0.0.1', '--port', String(firstPort + index), '--dir', home, '--daemonize', 'no', ...settings],
       { logFile: join(home, 'redis.log') },
     );
   });
