@@ -21,7 +21,7 @@ import { ownerText } from './owner-text.ts';
 const LINKS_MAX = 20;
 const KEYS_SHOWN = 5;
 const HOLDERS_SHOWN = 3;
-const STANDBY = 'a candidate in an election, or another wait without a timeout';
+const STANDBY = 'without a timeout, which is normal for a schedule or a candidate in an election';
 
 type Waiter = NameInfo['waiters'][number];
 
@@ -252,7 +252,7 @@ function needOf(
   }
   if (holder !== undefined && holder.mode !== 'exclusive' && mode !== holder.mode)
     return `needs ${mode === 'permit' ? 'a permit' : `the lock in ${mode} mode`}, so all holders must release first`;
-  return isStandby === true ? `is a standby: ${STANDBY}` : undefined;
+  return isStandby === true ? `waits ${STANDBY}` : undefined;
 }
 
 function holderWaitsOf(info: NameInfo): string[] {
@@ -268,7 +268,7 @@ function holderWaitsOf(info: NameInfo): string[] {
       return [`${who} is itself waiting for ${what}${wait.isCertain ? '' : ', possibly in an unrelated task'}.`];
     }
     const standby = waitsFor.find(({ name }) => name !== info.name);
-    if (standby !== undefined) return [`${who} is also a standby for ${printable(standby.name, 'name')}: ${STANDBY}.`];
+    if (standby !== undefined) return [`${who} also waits for ${printable(standby.name, 'name')} ${STANDBY}.`];
     return info.holderCount === 1 && waitsFor.length > 0
       ? [`${who} also has a request in the queue, which is harmless unless the task that holds the lock made it.`]
       : [];

@@ -12,7 +12,7 @@ const PREFIX = /^(?=.{1,253}$)[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]
 /** A comma outside parentheses. */
 const SEPARATOR = /,(?![^(]*\))/;
 const MAX_LENGTH = 1024;
-const EXAMPLE = 'such as kubernetes:app=shop';
+const EXAMPLE = 'such as kubernetes:lockd-cluster=shop';
 
 interface Requirement {
   readonly key: string;

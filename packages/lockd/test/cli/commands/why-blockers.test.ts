@@ -120,7 +120,7 @@ test('lockd why does not count waiting as a standby in a leader election as part
     () => two.withLock('inventory', forever),
     () => one.withLock('inventory', forever),
   );
-  expect(await whyOf('inventory')).toContain('The holder of inventory is also a standby for scheduler');
+  expect(await whyOf('inventory')).toContain('The holder of inventory also waits for scheduler without a timeout');
   expect(JSON.parse(await whyOf('inventory', 'json'))).toMatchObject({
     isCycle: false,
     isDeadlock: false,
