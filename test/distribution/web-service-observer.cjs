@@ -12,11 +12,17 @@ for (const each of [new HttpInstrumentation(), new PgInstrumentation()]) each.se
 require('node:http');
 const { Client } = require('pg');
 
-/** `signal` is raised before the next statement of a request that starts with `before`. */
+/** `signal` is raised before a request's next statement that starts with `before`, and follows one with `after`. */
 let fault;
+const previous = new WeakMap();
 Client.prototype.query = new Proxy(Reflect.get(Client.prototype, 'query'), {
   apply(query, client, args) {
-    if (fault !== undefined && args[0].startsWith(fault.before) && trace.getActiveSpan()?.name === 'POST') {
+    const isDue =
+      fault !== undefined &&
+      args[0].startsWith(fault.before) &&
+      (previous.get(client) ?? '').startsWith(fault.after ?? '');
+    previous.set(client, args[0]);
+    if (isDue && trace.getActiveSpan()?.name === 'POST') {
       const { signal } = fault;
       fault = undefined;
       process.send('injected');

@@ -214,7 +214,7 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
       [...originals, ...instances].flatMap(({ log }) => log).filter(({ level, peer }) => level >= WARN && peer);
     expect(peerWarnings()).toEqual([]);
 
-    await instances[0].ask({ signal: 'SIGKILL', before: 'COMMIT' });
+    await instances[0].ask({ signal: 'SIGKILL', before: 'COMMIT', after: 'INSERT' });
     await instances[0].exited;
     await customers.progress();
     expect(peerWarnings()).not.toEqual([]);
