@@ -35,7 +35,7 @@ const QUESTIONS = {
   'lost quorum': 'deploy/vms.html#recover',
   'health check readiness': 'deploy/vms.html#readiness',
 };
-/** A newcomer's first searches, none of which may miss. */
+/** A newcomer's first searches, and those in an incident, none of which may miss. */
 const FIRST_QUESTIONS = {
   'what happens if my process crashes while holding a lock': 'start/faq.html#what-happens',
   'only two replicas': 'start/faq.html#can-i-run-only-two',
@@ -47,6 +47,11 @@ const FIRST_QUESTIONS = {
   fastify: 'guides/web-service.html',
   'prom-client': 'operate/monitoring.html#in-your-own-route',
   'opentelemetry tracing': 'operate/monitoring.html#tracing',
+  'a job has stopped': 'operate/troubleshooting.html#a-job-has-stopped',
+  'job not running': 'operate/troubleshooting.html#a-job-has-stopped',
+  'a deploy hangs': 'operate/troubleshooting.html#a-deploy-hangs',
+  'a machine is gone': 'operate/troubleshooting.html#a-machine-is-gone',
+  'a holder is blocked in SQL': 'operate/troubleshooting.html#a-holder-is-blocked-in-sql',
   embed: 'api/lockd.html',
   minVoters: 'api/lockd.html#embedoptionsminvoters',
 };
