@@ -90,22 +90,19 @@ test('the install commands in the manual use the current version', () => {
   expect(found([...pages.values()].join('\n'), /\blockd-(\d[\w.-]+)\.tgz/g)).toEqual([version]);
 });
 
-test('the performance figures in the README appear in the saved benchmark results', () => {
-  const table = /^## Performance$(.*?)^## /ms.exec(textOf('README.md'))?.[1] ?? '';
-  const figures = found(table, /\| ([\d,]+)(?= (?:ms )?\|)/g);
-  expect(figures.length).toBeGreaterThan(10);
-  const saved = found(textOf('bench/results/comparison.md'), /\| +([\d,]+)(?= \|)/g);
-  expect(figures.filter((figure) => !saved.includes(figure))).toEqual([]);
+test('each figure in the README appears in the result that it links to, and the README gives that version', () => {
+  const costs = /^## What it costs$(.*?)^## /ms.exec(textOf('README.md'))?.[1] ?? '';
+  const figures = [...costs.matchAll(/\[([\d,.]+) (?:ms|MiB)\]\((bench\/results\/[\w.-]+)/g)];
+  expect(figures).toHaveLength(costs.match(/\d (?:ms|MiB)\b/g)?.length ?? -1);
+  for (const [link, figure, path = ''] of figures) {
+    expect(found(textOf(path), /\| +([\d,.]+)(?= \|)/g), `the figure of ${link}`).toContain(figure);
+    expect(costs, `the version of ${link}`).toContain(found(textOf(path), /· lockd (\S+) ·/g)[0]);
+  }
 });
 
-test('each pause in the README appears in the result that it links to, with the version of that result', () => {
-  const rows = [...textOf('README.md').matchAll(/^\|(.*)\| \[([\d.]+)\]\((bench\/results\/.+)\) \|$/gm)];
-  expect(rows.length).toBeGreaterThan(5);
-  for (const [row, cells = '', version, path = ''] of rows) {
-    const saved = found(textOf(path), /\| +([\d,]+)(?= \|)/g);
-    expect(saved, `the figures of ${row}`).toEqual(expect.arrayContaining(found(cells, /([\d,]+) ms/g)));
-    expect(textOf(path), `the version of ${row}`).toContain(`· lockd ${version} ·`);
-  }
+test('the manual, the home page and the manifest use one Kubernetes selector', () => {
+  const shown = [...pages.values(), textOf('deploy/kubernetes-embedded.yaml')].join('\n');
+  expect(found(shown, /kubernetes:([\w-]+=[\w-]+)/g)).toEqual(['lockd-cluster=shop']);
 });
 
 test.each(['docs/internals/recipes.md', 'docs/internals/tests.md'])('%s names only source files that exist', (page) => {
@@ -122,7 +119,7 @@ test('docs/README.md links to every page under docs/', () => {
 });
 
 describe.each([...pages].filter(([page]) => page.startsWith('docs/api/')))('%s', (_page, text) => {
-  test('names no release, because docs/operate/upgrade.md has the differences between them', () => {
+  test('names no release, because the changelog has the differences between them', () => {
     expect(found(text, /\b(?:since|before|than|until|from|only|in|lockd|version) 0\.\d+\b(?! m?s\b)/gi)).toEqual([]);
   });
 

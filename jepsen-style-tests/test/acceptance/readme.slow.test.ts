@@ -12,15 +12,16 @@ import { block, ROOT, readPage } from '../support/pages.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 
 const README = readPage('README.md');
+const STANDALONE = readPage('docs/deploy/standalone.md');
 
 // Child processes must run asynchronously. A blocking call would stall this process's proxies between the nodes.
 const execute = promisify(execFile);
 
 describe('the README and the guides, as written', () => {
-  test('the README’s SDK snippet and commands work against a running cluster', async () => {
+  test('the snippet and commands for the local cluster work against a running cluster', async () => {
     await withRealCluster(async ({ endpoints }) => {
-      // Replace only the addresses in the README's snippet, because the default ports may be in use.
-      const snippet = block(README, 'js', 'connect(').replace(
+      // Replace only the addresses in the snippet, because the default ports may be in use.
+      const snippet = block(STANDALONE, 'js', 'invoice:7').replace(
         /endpoints: \[[^\]]*\]/,
         `endpoints: ${JSON.stringify(endpoints)}`,
       );
@@ -34,7 +35,7 @@ describe('the README and the guides, as written', () => {
       }
 
       const env = { ...process.env, LOCKD_ENDPOINTS: endpoints.join(',') };
-      const commands = block(README, 'sh', 'lockd.js run').trim().split('\n');
+      const commands = block(STANDALONE, 'sh', 'lockd.js run').trim().split('\n');
       const said: string[] = [];
       for (const command of commands) {
         const { stdout } = await execute('sh', ['-c', command], { cwd: ROOT, env });
@@ -73,7 +74,7 @@ describe('the README and the guides, as written', () => {
     // Replace only the ports and the data directory in the guide's snippet. The file is written inside the package, so
     // that its imports resolve as they do for a user.
     const written = new Map(['7101', '7102', '7103', '7201', '7202', '7203'].map((port, at) => [port, `${ports[at]}`]));
-    const snippet = block(readPage('docs/deploy/standalone.md'), 'js', 'createNode')
+    const snippet = block(STANDALONE, 'js', 'createNode')
       .replaceAll(/\b7[12]0[123]\b/g, (port) => written.get(port) as string)
       .replace('./data', directory);
     const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
