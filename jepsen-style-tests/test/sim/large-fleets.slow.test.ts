@@ -31,12 +31,15 @@ function simulate(
 }
 
 test.for([
-  'blue-green 12, after three are ready',
-  'failover among 30',
-  'stalled voters among 40',
-  'stop of 12, overloaded',
-])('a simulated fleet passes the scenario "%s"', SLOW, async (name) => {
-  const { failure } = await simulateEmbedded({ seed: 2, faults: [name] });
+  ['blue-green 12, after three are ready', 2],
+  ['failover among 30', 2],
+  ['stalled voters among 40', 2],
+  ['stop of 12, overloaded', 2],
+  ['scale 10 to 3, overloaded', 2],
+  ['scale 10 to 3, slow writes', 1],
+  ['scale 20 to its 10 spare instances', 2],
+] as const)('a simulated fleet passes the scenario "%s"', SLOW, async ([name, seed]) => {
+  const { failure } = await simulateEmbedded({ seed, faults: [name] });
   expect(failure?.message).toBeUndefined();
 });
 
@@ -56,11 +59,21 @@ test('a voter warns if only spare instances stay, and no leader lasts long enoug
   expect(counts['LOCKD_HANDOVER_FAILED']).toBeGreaterThan(0);
 });
 
-describe('beside lockd 0.7.0', async () => {
-  const release = new Release('0.7.0');
+describe.for(['0.7.0', '0.8.0'])('beside lockd %s', async (version) => {
+  const release = new Release(version);
   afterAll(() => release.remove());
   const { Controller } = (await release.load('lockd/dist/esm/service.js')) as typeof service;
   const open: PodSetup['open'] = (environment) => Controller.open(environment);
+
+  /** `isOld` gets the number of each instance that starts, from 1. With seed 2, the third one is the first leader. */
+  function mixed(isOld: (number: number) => boolean): typeof Fleet {
+    let started = 0;
+    return class extends Fleet {
+      override start(setup: Parameters<Fleet['start']>[0] = {}): Pod {
+        return super.start(setup.hasLockd !== false && isOld(++started) ? { ...setup, open } : setup);
+      }
+    };
+  }
 
   const oneAtATime: typeof blueGreen = async (orchestrator, { pods }) => {
     for (const pod of pods) {
@@ -75,14 +88,29 @@ describe('beside lockd 0.7.0', async () => {
     ['a blue-green rollback', blueGreen, (number: number) => number > 11],
     ['a scale-in of mixed versions', oldestFirst, (number: number) => number % 2 === 0],
     ['a stop of all under an old leader', stopOfAll, (number: number) => number !== 3],
-  ] as const)('eleven instances survive %s', SLOW, async ([, change, isOld]) => {
-    let started = 0;
-    class Mixed extends Fleet {
-      override start(setup: Parameters<Fleet['start']>[0] = {}): Pod {
-        return super.start(setup.hasLockd !== false && isOld(++started) ? { ...setup, open } : setup);
-      }
-    }
-    const { failure } = await simulate(1, Mixed, (fleet) => survive(fleet, 11, change, EASY));
+  ] as const)(
+    'eleven instances survive %s',
+    { ...SLOW, tags: version === '0.7.0' ? [] : ['full'] },
+    async ([, change, isOld]) => {
+      const { failure } = await simulate(1, mixed(isOld), (fleet) => survive(fleet, 11, change, EASY));
+      expect(failure?.message).toBeUndefined();
+    },
+  );
+
+  test('a new leader replaces old voters that leave', SLOW, async () => {
+    const followers: typeof blueGreen = async (orchestrator, { voters }) => {
+      await orchestrator.stop(voters.filter(({ leads }) => !leads));
+    };
+    const Subject = mixed((number) => number !== 3);
+    const { failure } = await simulate(2, Subject, (fleet) => survive(fleet, 5, followers, EASY));
+    expect(failure?.message).toBeUndefined();
+  });
+
+  test.for([
+    ['the leader is old', (number: number) => number === 3],
+    ['the followers are old', (number: number) => number !== 3],
+  ] as const)('a stop of all three instances is quiet if %s', SLOW, async ([, isOld]) => {
+    const { failure } = await simulate(2, mixed(isOld), (fleet) => survive(fleet, 3, stopOfAll, EASY));
     expect(failure?.message).toBeUndefined();
   });
 });

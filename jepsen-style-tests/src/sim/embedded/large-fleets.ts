@@ -111,6 +111,18 @@ export const membersFirst: Change = async (orchestrator, { pods }) => {
   await orchestrator.stop(pods.filter((pod) => !spares.includes(pod)));
 };
 
+const allMembers: Change = async (orchestrator, { pods }) => {
+  await orchestrator.stop(pods.filter(({ volume }) => volume.record !== undefined));
+};
+
+function withSlowWrites(change: Change): Change {
+  return async (orchestrator, fleet) => {
+    for (const { volume } of fleet.pods) volume.slowMs = 700;
+    await change(orchestrator, fleet);
+    for (const { volume } of fleet.pods) volume.slowMs = 0;
+  };
+}
+
 export const stopOfAll: Change = async (orchestrator, fleet) => {
   const { pods } = fleet;
   // A member that an earlier scenario has killed counts as staying until it is removed.
@@ -254,6 +266,9 @@ export const LARGE_FLEET_SCENARIOS: Readonly<Record<string, Scenario>> = {
   'blue-green 12, clocks off by an hour': exact(12, blueGreen, { ...HARSH, skewMs: 3_600_000, handoverMs: 25_000 }),
   'stop of 12, overloaded': exact(12, stopOfAll, OVERLOADED),
   'scale 10 to 3': exact(10, anyOrder),
+  'scale 10 to 3, overloaded': exact(10, oldestFirst, OVERLOADED),
+  'scale 10 to 3, slow writes': exact(10, withSlowWrites(oldestFirst), { ...EASY, spreadMs: 900 }),
+  'scale 20 to its 10 spare instances': exact(20, allMembers, { ...EASY, copyMs: 1500 }),
   'scale 30 to 3': exact(30, oldestFirst),
   'crash loop among 12': exact(12, crashingRelease(2000)),
   // All seven older members stop, so the votes return to the old release only after further copies.

@@ -329,6 +329,15 @@ describe('a cluster that was full lately, with A as the leader', () => {
     expect(['A B C:overdue', 'A B C:waited'].map(mayStop)).toEqual([false, true]);
   });
 
+  test('a cluster that was not full moves no vote for its age, and admits a fourth learner during three copies', () => {
+    const changesIf = (wasFull: boolean) =>
+      [viewOf(members('A d B C')), viewOf(members('A B C d:behind e:behind f:behind'), members('x'))].map((view) =>
+        shown(nextChange({ ...view, wasFull })),
+      );
+    expect(changesIf(true)).toEqual(['voters A B d', 'nothing']);
+    expect(changesIf(false)).toEqual(['nothing', 'add x']);
+  });
+
   test('a new leader returns no vote to older members, which may be leavers that have not reached it yet', () => {
     expect(nextChange({ ...viewOf(members('d e f g A B C')), ledMs: 9999 })).toBeUndefined();
   });

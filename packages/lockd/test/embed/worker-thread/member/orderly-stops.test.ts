@@ -262,6 +262,40 @@ describe.for([undefined, 3] as const)('the problem of a handover, with minVoters
     await fleet.until(() => c.controller.handoverProblem === 'it reaches no leader');
   });
 
+  test('is absent in a stop of all if a learner has just restarted and probed the voters', async () => {
+    const voters = await fleet.cluster('a', 'b', 'c');
+    const earlier = await fleet.start('d');
+    await fleet.ready(earlier);
+    earlier.kill();
+    const d = await fleet.start('d', earlier.volume);
+    await fleet.ready(d);
+    await fleet.time.pass(200);
+    d.controller.setLeaving(true);
+    await fleet.time.pass(1);
+    for (const { controller } of voters) controller.setLeaving(true);
+    await fleet.time.pass(1200);
+    expect(d.controller.hasLeft).toBe(true);
+    for (const { controller } of voters) expect(controller.handoverProblem).toBeUndefined();
+  });
+
+  test('without a leader, depends on whether a spare instance reports that it leaves', {
+    tags: 'thorough',
+  }, async () => {
+    const all = await fleet.cluster(...'abcdefghijk'.split(''));
+    await fleet.time.pass(1000);
+    const spare = all.find(({ volume }) => volume.member === undefined) as Instance;
+    const voters = all.filter(({ report }) => isVoter(report()));
+    const { controller: last } = voters.pop() as Instance;
+    for (const { controller } of all) controller.setLeaving(true);
+    await fleet.time.pass(2);
+    for (const { kill } of voters) kill();
+    await fleet.time.pass(5000);
+    expect([last.handoverProblem, last.isKept]).toEqual([undefined, minVoters === 3]);
+    spare.controller.setLeaving(false);
+    await fleet.until(() => last.handoverProblem === 'it reaches no leader');
+    expect(last.isKept).toBe(false);
+  });
+
   test('is absent in a serial shutdown', async () => {
     for (const { controller, kill } of await fleet.cluster('a', 'b', 'c', 'd')) {
       await fleet.finish(controller.leave(8000));
