@@ -292,6 +292,31 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     expect(await sales()).toEqual([1]);
   });
 
+  test.each([
+    ['SELECT 1', undefined, [1, 2]],
+    ['START TRANSACTION', 'LOCKD_INVALID', [1]],
+  ])('in a database without the fence table, a write after %s commits only if it is fenced', async (sql, code, ids) => {
+    const result = await run(async (db) => {
+      for (const each of [add(1), 'USE information_schema', sql, 'INSERT INTO test.sales VALUES (2)', 'USE test'])
+        await db.query(each);
+    }).catch((error) => error.code);
+    await (pool as mysql.Pool).query('USE test');
+    expect([result, await sales()]).toEqual([code, ids]);
+  });
+
+  test('a conflict at the fence after BEGIN is not retryable, because the first part is committed', async () => {
+    const error = await run(async (db) => {
+      for (const sql of [add(1), 'SET innodb_lock_wait_timeout = 1', 'START TRANSACTION READ WRITE'])
+        await db.query(sql);
+      await other.begin('READ COMMITTED');
+      await fence.guard(lock, other.query);
+      await db.query(add(2)).catch(ignore);
+    }).catch((thrown) => thrown);
+    await other.query('ROLLBACK');
+    await (pool as mysql.Pool).query('SET innodb_lock_wait_timeout = DEFAULT');
+    expect([error, isRetryable(error), await sales()]).toMatchObject([{ outcome: 'unknown' }, false, [1]]);
+  });
+
   test('if the function throws while a stream is paused, it rejects, and the next transaction passes', async () => {
     const error = new Error('a bad row');
     // Otherwise the server would end the connection by itself.
