@@ -46,6 +46,7 @@ function leaderOf(names: string, peers: Record<string, Peer> = {}) {
     progressOf: (name: string) => ({ ...peer(name), lastHeardMs: clock.nowMs() - peer(name).silentMs }),
     instanceOf: (name: string) => (peer(name).isRegistered ? `directory-${name}` : undefined),
     hasRemoved: (directory: string) => directory === 'removed',
+    addressOf: () => undefined,
     proposeAddress: vi.fn<() => void>(),
     proposeConfiguration: (steps: readonly ConfigurationChange[]) => {
       proposals.push(steps.map(({ type, node }) => `${type} ${node}`).join(', '));
