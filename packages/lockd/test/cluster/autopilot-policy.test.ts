@@ -187,8 +187,8 @@ describe('embedded instances, with A as the leader', () => {
   );
 
   test.each([
-    ['A@1 B@2 C@2', 'If another node has room for a pod, run: delete B'],
-    ['A@1 B@2 C@1', 'If another node has room for a pod, run: delete C'],
+    ['A@1 B@2 C@2', 'If another node has room for a pod, run `delete B`'],
+    ['A@1 B@2 C@1', 'If another node has room for a pod, run `delete C`'],
     ['A@1:quiet B@2 C@2', 'Run instances on three or more machines'],
   ])('two voters on one node get a pod to delete only while all voters are well (members %s)', (text, advice) => {
     const warnings = voterWarnings(members(text), nodeId('A'), (name) => (name === 'A' ? undefined : `delete ${name}`));

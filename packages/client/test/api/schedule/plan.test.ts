@@ -290,6 +290,7 @@ describe('an instance that starts a job for noon', () => {
     ['12:30', '11:50', 'pods', undefined, false],
     ['13:30', '12:10', 'pods', undefined, false],
     ['12:30', '12:10', undefined, undefined, false],
+    ['12:30', '12:10', 'list-0f', undefined, false],
     ['12:30', '12:10', 'pods', 8, false],
   ])(
     'at %s, in a cluster from %s (family %s, note %s), may have lost a tick: %s',

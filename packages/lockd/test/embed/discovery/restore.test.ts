@@ -42,6 +42,7 @@ describe('lockd init --from', () => {
   test("with autoInit, the cluster gets the list's family, which clients of an empty cluster know", async () => {
     const { fleet, backup } = await backedUp();
     const only = await fleet.startListed('a', ['a', 'b', 'd']);
+    await expect(fleet.init(NOW, ['a', 'b', 'd'], backup)).rejects.toThrow('add --force. Do not start the other');
     await fleet.init({ ...NOW, force: true }, ['a', 'b', 'd'], backup);
     expect(clusterOf(only)?.family).toBe(only.report().list?.id);
   });

@@ -540,3 +540,12 @@ test.each([
   expect(warnings).toHaveLength(count);
   expect(emitWarning.mock.calls).toMatchObject(warnings.map((warning) => [warning, { code: 'LOCKD_NO_VOLUME' }]));
 });
+
+test('the warning of a missing volume names autoInit, if that is the option', async () => {
+  const machine = new FakeMachine();
+  machine.mount = { type: 'container-layer' };
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => emitWarning.mockRestore());
+  await machine.embed({ peers: [OWN, 'vm2', 'vm3'], autoInit: true });
+  expect(emitWarning.mock.lastCall?.[0]).toMatch(/^`autoInit` relies on disks.*an empty cluster/);
+});

@@ -126,6 +126,8 @@ test('the reason for an outage leads with a doubtful address', () => {
     reported('a', { cluster: OLD, reason: 'no leader' }),
   );
   expect(problemOf(state)).toMatch(/^no other machine has reached this instance at a.*EAI_AGAIN.*no leader$/);
+  const list = { id: 'list', sessionTtlMs: 0, isPausing: false };
+  expect(problemOf(nextState(state, reported('a', { cluster: OLD, reason: 'unlisted', list }), 0))).toBe('unlisted');
 });
 
 test('only a ready instance of a process that stays needs no polling', () => {
