@@ -20,7 +20,7 @@ export interface Backup {
   readonly source: RecoverySource;
 }
 
-/** Returns the lines that say what a restore keeps and loses. */
+/** Returns the lines that state what a restore keeps and loses. */
 export function describeBackup({ path, source: { header, index, clusterId, table } }: Backup): string[] {
   const when = header === undefined ? '' : `, made at ${isoTime(header.madeMs)}`;
   return [
