@@ -33,12 +33,13 @@ function simulate(
 test.for([
   ['blue-green 12, after three are ready', 2],
   ['failover among 30', 2],
+  ['stalled voters among 40', 2],
   ['stalled voters among 40', 3],
   ['stop of 12, overloaded', 2],
   ['scale 10 to 3, overloaded', 2],
   ['scale 10 to 3, slow writes', 1],
   ['scale 20 to its 10 spare instances', 2],
-] as const)('a simulated fleet passes the scenario "%s"', SLOW, async ([name, seed]) => {
+] as const)('a simulated fleet passes the scenario "%s" with the seed %i', SLOW, async ([name, seed]) => {
   const { failure } = await simulateEmbedded({ seed, faults: [name] });
   expect(failure?.message).toBeUndefined();
 });

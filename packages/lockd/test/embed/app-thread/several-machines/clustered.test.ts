@@ -283,6 +283,8 @@ describe('the address', () => {
     machine.resolver.addressesOf.mockClear();
     await machine.world.pass(60_000);
     expect(machine.resolver.addressesOf).not.toHaveBeenCalled();
+    // Only the check that the machine still has its address remains.
+    expect(machine.clock.timers.size).toBe(1);
   });
 
   test('a lookup that hangs delays embed() by 5 s, and is reported', async () => {
