@@ -44,7 +44,7 @@ export async function runAgainst(
     const systems: RunningSystem[] = [];
     const contenders: Contender[] = [];
     for (const [version, checkout] of builds) {
-      const system = await startLockd(context.scratch, { nodes: options.nodes, checkout });
+      const system = await startLockd(context.scratch, { nodes: options.nodes, checkout, restart: true });
       cleanups.push(() => system.stop());
       systems.push({ ...system, name: version });
       for (const [call, type] of Object.entries(CALLS)) {
