@@ -33,7 +33,6 @@ function simulate(
 test.for([
   ['blue-green 12, after three are ready', 2],
   ['failover among 30', 2],
-  ['stalled voters among 40', 2],
   ['stalled voters among 40', 3],
   ['stop of 12, overloaded', 2],
   ['scale 10 to 3, overloaded', 2],

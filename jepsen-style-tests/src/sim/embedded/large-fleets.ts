@@ -158,15 +158,15 @@ const failover: Change = async (_, fleet) => {
   const { internet, counters } = fleet.context;
   // Members also probe other instances every 10 s, so a period with the failover is compared with one without it.
   const countConnections = async (): Promise<{ early: number; late: number }> => {
-    const before = internet.connections;
+    const before = internet.accepted.length;
     await fleet.pass(2000);
     expectThat(
       fleet.pods.every(({ state }) => state === 'ready'),
       'all instances have a leader',
     );
-    const early = internet.connections - before;
+    const early = internet.accepted.length - before;
     await fleet.pass(8500);
-    return { early, late: internet.connections - before - early };
+    return { early, late: internet.accepted.length - before - early };
   };
   const usual = await countConnections();
   fleet.pods.find(({ leads }) => leads)?.crash();
@@ -186,14 +186,25 @@ const failover: Change = async (_, fleet) => {
 };
 
 const longElection: Change = async (_, fleet) => {
-  const { internet } = fleet.context;
-  const before = internet.connections;
-  for (const { thread } of fleet.voters) thread?.process.stall(6_000_000);
-  await fleet.pass(8000);
-  const each = (internet.connections - before) / fleet.pods.length;
+  const { accepted } = fleet.context.internet;
+  const { pods, voters } = fleet;
+  const spares = pods.filter(({ volume }) => volume.record === undefined).map(({ host }) => host);
+  const before = accepted.length;
+  const seconds = 8;
+  for (const { thread } of voters) thread?.process.stall(6_000_000);
+  await fleet.pass(1000 * seconds);
+  const hosts = accepted.slice(before);
+  const toSpares = hosts.filter((host) => spares.includes(host)).length / pods.length;
+  // A full search dials every spare instance, and a quiet one a random address now and then.
   expectThat(
-    each < fleet.pods.length / 2,
-    `the instances do not all dial each other, but each opened ${each} connections`,
+    toSpares < spares.length / 3,
+    `the instances do not all dial each other, but each opened ${toSpares} connections to spare instances`,
+  );
+  // Most of the others are those of clients, which try the members in turn until one has a leader.
+  const perSecond = hosts.length / pods.length / seconds;
+  expectThat(
+    perSecond <= MAX_CONNECTIONS_PER_INSTANCE,
+    `the instances dial the members at a bounded rate, but each opened ${perSecond} connections a second`,
   );
 };
 

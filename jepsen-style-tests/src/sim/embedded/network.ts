@@ -27,8 +27,8 @@ export class Network extends Internet {
   readonly withoutDns: Set<string> = new Set();
   /** Machines that have another private address than usual, to which their name resolves. */
   readonly renumbered: Set<string> = new Set();
-  /** The number of connections that were accepted from other machines. */
-  connections = 0;
+  /** The machine that accepted each connection from another machine. */
+  readonly accepted: string[] = [];
   readonly #withoutInterface = new Set<string>();
   readonly #cuts = new Set<string>();
   /** Groups of hosts that are partitioned from all other hosts, including hosts that start later. */
@@ -94,7 +94,7 @@ export class Network extends Internet {
     super.listen(`${listening.host} ${address}`, {
       ...listening,
       onSocket: (socket) => {
-        if (socket.remoteHost !== listening.host) this.connections += 1;
+        if (socket.remoteHost !== listening.host) this.accepted.push(listening.host);
         listening.onSocket(socket);
       },
     });
