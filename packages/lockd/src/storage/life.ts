@@ -8,7 +8,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, chownSync, lstatSync, mkdirSync, readdirSync, statfsSync, unlinkSync } from 'node:fs';
+import { chmodSync, chownSync, constants, lstatSync, mkdirSync, readdirSync, statfsSync, unlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -21,6 +21,7 @@ import { bootId } from './local-machine.ts';
 const FOLDER = 'life';
 const SOCKET_NAME = /^[\da-f]{16}$/;
 const PROCESS_ID = /^[1-9]\d{0,9}$/;
+const ABANDONED_MS = 3_600_000;
 /** By their numbers in statfs(2). Elsewhere, as on NFS or FUSE, the socket of a live process can refuse connections. */
 const SAFE_FILE_SYSTEMS = {
   ext4: 0xef53,
@@ -49,7 +50,7 @@ export interface LifeSystem {
   contact(subject: string): Promise<void>;
   /** The error code of `contact` that shows an ended process. */
   readonly endedCode: string;
-  /** Lists the subjects that have a file. This and `remove` may throw. */
+  /** Lists the subjects that have a file, except those that may be about to listen. This and `remove` may throw. */
   list(): readonly string[];
   remove(subject: string): void;
 }
@@ -129,9 +130,7 @@ export function createCrashProbe(system: LifeSystem, onUnprovable: (error: Error
       };
       try {
         const ended: string[] = [];
-        // Twice, because a new socket refuses connections between `bind` and `listen`.
-        for (const each of unused(system.list()))
-          if ((await seemsEnded(each)) && (await seemsEnded(each))) ended.push(each);
+        for (const each of unused(system.list())) if (await seemsEnded(each)) ended.push(each);
         for (const each of unused(ended)) system.remove(each);
       } catch {
         // No client has used the option, or the next sweep tries again.
@@ -164,9 +163,20 @@ export function lifeSystem(dataDir: string): LifeSystem {
       if (isLinux) (await dial(folder, subject)).destroy();
       else process.kill(Number(subject), 0);
     },
-    list: () => (isLinux ? readdirSync(folder).filter((name) => SOCKET_NAME.test(name)) : []),
+    list: () => (isLinux ? readdirSync(folder).filter((name) => hasListened(folder, name)) : []),
     remove: (subject) => unlinkSync(join(folder, subject)),
   };
+}
+
+/**
+ * A new socket refuses connections between `bind` and `listen`, and must not be removed then. It has the owner's execute
+ * bit until `openLife` changes its mode. The age covers a process that was killed before that, and a later `chmod -R`.
+ */
+function hasListened(folder: string, name: string): boolean {
+  if (!SOCKET_NAME.test(name)) return false;
+  const ageMs = realClock.wallMs() - 1000 * Number.parseInt(name.slice(0, 8), 16);
+  const { mode = 0 } = lstatSync(join(folder, name), { throwIfNoEntry: false }) ?? {};
+  return (mode & constants.S_IXUSR) === 0 || ageMs >= ABANDONED_MS;
 }
 
 /** A bound socket pins its inode, so no copy has the same place. Another boot ID may be that of another machine. */

@@ -58,6 +58,20 @@ describe.runIf(process.platform === 'linux')('a life socket', () => {
     expect(readdirSync(folder)).toEqual([]);
   });
 
+  test('is hidden from the sweep and the witness until it listens, or is an hour old', async () => {
+    const dataDir = temporaryDirectory();
+    const life = await openLife(dataDir);
+    const [name, folder] = [life.text.slice(0, 16), join(dataDir, 'life')];
+    const [starting, abandoned] = [`${name.slice(0, 8)}00000000`, '0123456789abcdef'];
+    // Like a socket between `bind` and `listen`, these refuse connections, and have the mode that `bind` gave them.
+    for (const each of [starting, abandoned])
+      spawnSync(process.execPath, ['-e', `net.createServer().listen('./${each}', process.exit)`], { cwd: folder });
+    expect(lifeSystem(dataDir).list().toSorted()).toEqual([abandoned, name]);
+    await probeIn(dataDir).sweep(() => []);
+    expect(readdirSync(folder).toSorted()).toEqual([starting, name]);
+    life.close();
+  });
+
   test('is refused on NFS', async () => {
     replaceBuiltin(fs, 'statfsSync', () => ({ type: 0x6969 }));
     await expect(openLife(temporaryDirectory())).rejects.toThrow('none of these file systems');
