@@ -4,7 +4,13 @@ import type { MessageObserver } from '../../workload/transport-tap.ts';
 import { Violation } from '../world/violation.ts';
 import type { Truth } from './truth.ts';
 
+/** The states of a request, in the order in which it passes through them. */
+const STATES = ['waiting', 'granted', 'ended'] as const;
+type State = (typeof STATES)[number];
+
 interface SessionView {
+  /** The latest state that any message has named, by handle. A connection that the client has left can deliver late. */
+  readonly latest: Map<number, State>;
   /** What the client was last told about each request, by handle. */
   readonly states: Map<number, 'waiting' | 'granted'>;
   /** The same from before the last attach. The client still relies on those about which it asks. */
@@ -46,10 +52,10 @@ export class NoticeOrder implements MessageObserver {
     switch (message[TYPE]) {
       case 'waiting':
       case 'granted':
-        this.#viewOf(message[REPLY.granted.session]).states.set(message[REPLY.granted.handle], message[TYPE]);
+        this.#learn(message[REPLY.granted.session], message[REPLY.granted.handle], message[TYPE]);
         return;
       case 'ended':
-        this.#viewOf(message[REPLY.ended.session]).states.delete(message[REPLY.ended.handle]);
+        this.#learn(message[REPLY.ended.session], message[REPLY.ended.handle], 'ended');
         return;
       case 'attached': {
         const { states, earlier } = this.#viewOf(message[REPLY.attached.session]);
@@ -57,19 +63,24 @@ export class NoticeOrder implements MessageObserver {
         states.clear();
         return;
       }
-      case 'requests': {
-        const { states } = this.#viewOf(message[REPLY.requests.session]);
-        for (const [handle, state] of message[REPLY.requests.states]) {
-          if (state === 'ended') states.delete(handle);
-          else states.set(handle, state);
-        }
+      case 'requests':
+        for (const [handle, state] of message[REPLY.requests.states])
+          this.#learn(message[REPLY.requests.session], handle, state);
         return;
-      }
       case 'renewed':
         this.#check(message[REPLY.renewed.session], message[REPLY.renewed.stamp]);
         return;
       default:
     }
+  }
+
+  #learn(session: number, handle: number, told: State): void {
+    const { latest, states } = this.#viewOf(session);
+    const known = latest.get(handle) ?? told;
+    const state = STATES.indexOf(known) > STATES.indexOf(told) ? known : told;
+    latest.set(handle, state);
+    if (state === 'ended') states.delete(handle);
+    else states.set(handle, state);
   }
 
   #check(session: number, stamp: number): void {
@@ -92,7 +103,12 @@ export class NoticeOrder implements MessageObserver {
   }
 
   #viewOf(session: number): SessionView {
-    const view = this.#sessions.get(session) ?? { states: new Map(), earlier: new Map(), renewals: new Map() };
+    const view = this.#sessions.get(session) ?? {
+      latest: new Map(),
+      states: new Map(),
+      earlier: new Map(),
+      renewals: new Map(),
+    };
     this.#sessions.set(session, view);
     return view;
   }
