@@ -11,7 +11,7 @@ import { repositoryFiles } from '../../scripts/lib/repository.mjs';
 import { readJson, root } from '../../scripts/lib/root.mjs';
 import { withVersion } from '../../scripts/lib/version.mjs';
 import { publicPackages, publishedNameOf } from '../../scripts/package/contents.mjs';
-import { firstUnlessFull, reservePorts } from '../../tools/testkit/index.js';
+import { reservePorts } from '../../tools/testkit/index.js';
 
 const NAME = '@example/locks';
 const VERSION = '1.0.0-rc.1';
@@ -61,28 +61,25 @@ test.each(['', '-client', '-raft'])('the archive and the SBOM of lockd%s have th
   expect(JSON.parse(readFileSync(archive.replace(/tgz$/, 'cdx.json'))).metadata.component).toMatchObject(expected);
 });
 
-test.each(firstUnlessFull([NAME, 'lockd']))(
-  'installed as %s, the command and embed work, also with webpack',
-  async (name) => {
-    const project = write(work, name.replaceAll(/\W/g, ''), {
-      ...EMPTY_PROJECT,
-      'app.mjs': `import { embed } from '${name}';
+test.each([NAME, 'lockd'])('installed as %s, the command and embed work, also with webpack', async (name) => {
+  const project = write(work, name.replaceAll(/\W/g, ''), {
+    ...EMPTY_PROJECT,
+    'app.mjs': `import { embed } from '${name}';
       const locks = await embed({ peers: 'this-machine', port: ${await reservePorts(1)}, dataDir: 'data' });
       await locks.withLock('a', { wait: '2m' }, () => console.log('granted'));
       await locks.close();`,
-    });
-    const run = (file) => execute(process.execPath, [file], project);
-    await execute('npm', ['install', '--no-audit', `${name}@file:${archiveOf('lockd')}`], project);
-    expect(await execute(binary(project, 'lockd'), ['--version'], project)).toContain(VERSION);
-    expect(await run('app.mjs')).toMatch(/^granted$/m);
+  });
+  const run = (file) => execute(process.execPath, [file], project);
+  await execute('npm', ['install', '--no-audit', `${name}@file:${archiveOf('lockd')}`], project);
+  expect(await execute(binary(project, 'lockd'), ['--version'], project)).toContain(VERSION);
+  expect(await run('app.mjs')).toMatch(/^granted$/m);
 
-    const flags = ['--target=node', '--mode=production', '--no-optimization-minimize'];
-    await execute(binary(tools, 'webpack'), ['./app.mjs', ...flags], project);
-    expect(await run('dist/main.js')).toMatch(/^granted$/m);
+  const flags = ['--target=node', '--mode=production', '--no-optimization-minimize'];
+  await execute(binary(tools, 'webpack'), ['./app.mjs', ...flags], project);
+  expect(await run('dist/main.js')).toMatch(/^granted$/m);
 
-    // The bundle is deployed without the package, but beside another project's `lockd`.
-    rmSync(join(project, 'node_modules'), { recursive: true });
-    write(project, 'node_modules/lockd', { 'package.json': '{ "main": "index.js" }', 'index.js': '' });
-    await expect(run('dist/main.js')).rejects.toThrow(`deploy all of node_modules/${NAME}.`);
-  },
-);
+  // The bundle is deployed without the package, but beside another project's `lockd`.
+  rmSync(join(project, 'node_modules'), { recursive: true });
+  write(project, 'node_modules/lockd', { 'package.json': '{ "main": "index.js" }', 'index.js': '' });
+  await expect(run('dist/main.js')).rejects.toThrow(`deploy all of node_modules/${NAME}.`);
+});
