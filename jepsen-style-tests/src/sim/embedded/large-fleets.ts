@@ -7,6 +7,8 @@ import { Records, withOption } from './restarts.ts';
 const FAILED_HANDOVER = 'LOCKD_HANDOVER_FAILED';
 const READY_MS = 180_000;
 const MAX_CONNECTIONS_PER_INSTANCE = 4;
+/** For each instance, while there is no leader. */
+const MAX_CONNECTIONS_PER_SECOND = 4;
 /** Only the ten members and the new one take part in this, however large the fleet is. */
 const MAX_CONNECTIONS_FOR_REPLACEMENT = 80;
 
@@ -203,7 +205,7 @@ const longElection: Change = async (_, fleet) => {
   // Most of the others are those of clients, which try the members in turn until one has a leader.
   const perSecond = hosts.length / pods.length / seconds;
   expectThat(
-    perSecond <= MAX_CONNECTIONS_PER_INSTANCE,
+    perSecond <= MAX_CONNECTIONS_PER_SECOND,
     `the instances dial the members at a bounded rate, but each opened ${perSecond} connections a second`,
   );
 };
