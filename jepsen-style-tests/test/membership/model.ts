@@ -197,6 +197,8 @@ export class Model {
         name,
         isVoter: role === 'voter',
         isHealthy: role !== 'copying' && silence === 'none',
+        // The connection to a machine that has vanished stays open.
+        isLate: role !== 'copying' && silence === 'noticed',
         silentMs: silentMs[silence],
         stalledMs: 0,
         diskFullMs: 0,

@@ -35,6 +35,7 @@ test.for([
   ['failover among 30', 2],
   ['stalled voters among 40', 3],
   ['stop of 12, overloaded', 2],
+  ['scale 10 to 3, overloaded', 1],
   ['scale 10 to 3, overloaded', 2],
   ['scale 10 to 3, slow writes', 1],
   ['scale 20 to its 10 spare instances', 2],

@@ -98,6 +98,17 @@ describe("the leader's view of the members", () => {
     expect(tick(500)).toEqual(isPromoted ? ['add-voter b, add-voter c'] : []);
   });
 
+  test.each<[Peer, boolean]>([
+    [{ silentMs: 499 }, false],
+    [{ silentMs: 500 }, true],
+    [{ silentMs: 1999 }, true],
+    [{ silentMs: 2000 }, false],
+    [{ silentMs: 500, isConnected: false }, false],
+    [{ silentMs: 500, matchIndex: 4999 }, false],
+  ])('a member is late if only a short silence keeps it from being healthy (state %j, late: %s)', (peer, isLate) => {
+    expect(leaderOf('A b', { b: peer }).view('b')?.isLate).toBe(isLate);
+  });
+
   test('the autopilot counts a member as healthy until it lags by more than 2,000 entries', () => {
     const { status, view } = leaderOf('A b');
     status.commitIndex = 7000;
