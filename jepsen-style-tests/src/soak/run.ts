@@ -5,6 +5,7 @@ import { waitFor } from '@lockd/testkit';
 import type { Verdict } from '../checker/verdict.ts';
 import { monotonicNs, sleep } from '../clock.ts';
 import type { JepsenOptions } from '../jepsen/options.ts';
+import { PLANTED_IN_NODES } from '../jepsen/planted-bugs.ts';
 import { commandOf, directoryOf } from '../jepsen/run.ts';
 import type { FaultContext, FaultRecord } from '../nemesis/fault.ts';
 import { chooseFaults, runNemesis } from '../nemesis/nemesis.ts';
@@ -155,10 +156,13 @@ async function injectFaults(site: Site, options: JepsenOptions, setup: Setup, pr
   }).catch((error: unknown) => site.trouble(String(error)));
   await sleep(options.seconds * 1000, signal);
   await waitFor(isEnough, OVERTIME_MS, 100, signal);
-  // On a busy machine, it takes longer until the journal proves a planted bug.
+  // It takes a varying time until the journal proves a planted bug, and a side effect may fail another check first.
+  const planted = PLANTED_IN_NODES.find(({ name }) => name === options.planted);
   const hasFailed = async (): Promise<boolean> =>
-    (await site.judge(0, options.ttlMs)).verdicts.some(({ outcome }) => outcome === 'fail');
-  if (options.planted !== undefined) await waitFor(hasFailed, OVERTIME_MS, 2000, signal);
+    (await site.judge(0, options.ttlMs)).verdicts.some(
+      ({ check, outcome }) => check === planted?.check && outcome === 'fail',
+    );
+  if (planted !== undefined) await waitFor(hasFailed, OVERTIME_MS, 2000, signal);
   ending.abort();
   await nemesis;
   if (faults.length === 0 && options.planted === undefined) await site.recover('the run');
