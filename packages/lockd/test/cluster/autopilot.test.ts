@@ -109,6 +109,14 @@ describe("the leader's view of the members", () => {
     expect(leaderOf('A b', { b: peer }).view('b')?.isLate).toBe(isLate);
   });
 
+  test('a member is not late if it has announced its leaving, or if its peer port is unreachable', () => {
+    const late = { silentMs: 700 };
+    const { roster, autopilot } = leaderOf('A B C d e', { B: late, C: { ...late, isLeaving: true }, d: late, e: late });
+    roster.join(request('d', { isUnreached: true }));
+    const { members } = roster.view(autopilot.members(), 500);
+    expect(members.filter(({ isLate }) => isLate).map(({ name }) => name)).toEqual(['B', 'e']);
+  });
+
   test('the autopilot counts a member as healthy until it lags by more than 2,000 entries', () => {
     const { status, view } = leaderOf('A b');
     status.commitIndex = 7000;
