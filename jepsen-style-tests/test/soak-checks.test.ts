@@ -133,6 +133,12 @@ test.each<Case>([
     false,
     [{ type: 'fault', causes: ['stop'] }, message('warning LOCKD_SCHEDULE_LONG_RUN')],
   ],
+  [
+    'no locks during a stall of writes',
+    false,
+    [{ type: 'fault', causes: ['disk'] }, message('warning LOCKD_NOT_READY')],
+  ],
+  ['no locks in a deploy', true, [{ type: 'fault', causes: ['stop'] }, message('warning LOCKD_NOT_READY')]],
   ['a delayed count after an outage', false, [outage, { type: 'fault', causes: [] }, counted]],
   ['a delayed count without an outage', true, [counted]],
   ['a lost lock in a deploy', true, [{ type: 'fault', causes: ['stop'] }, lost]],

@@ -13,7 +13,8 @@ const EXPLAINED_BY: Readonly<Record<string, readonly Cause[]>> = {
   'onError LOCKD_LOST': ['outage'],
   'warning LOCKD_LOST': ['outage'],
   'warning LOCKD_NO_QUORUM': ['outage'],
-  'warning LOCKD_NOT_READY': ['outage'],
+  // On one machine, a full thread pool holds up the only node's writes.
+  'warning LOCKD_NOT_READY': ['outage', 'disk'],
   'warning LOCKD_RESULT_UNRECORDED': ['outage'],
   'warning LOCKD_SCHEDULE_GAP': ['outage'],
   // A run that a stop has interrupted, or that a slow disk has delayed, can reach the next tick.
