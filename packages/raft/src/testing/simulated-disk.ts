@@ -56,6 +56,8 @@ export class SimulatedDisk {
   readonly #failures: { readonly operation: DiskOperation; readonly error: StorageError }[] = [];
   #isHeld = false;
   #waiting: (() => void)[] = [];
+  /** The operations that wait for a thread. Undefined unless the pool is full. */
+  #poolQueue: (() => void)[] | undefined;
   /** Syncs that completed: one for each durable batch, slot or file. */
   syncs = 0;
   /** Called with every batch as it becomes durable, or with undefined if the whole database was replaced. */
@@ -117,6 +119,26 @@ export class SimulatedDisk {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const resume of waiting) resume();
+  }
+
+  /**
+   * Lets no operation begin, not even a read, until `drainPool` or the end of the process. Unlike with `holdSyncs`, a
+   * waiting write has not reached the operating system, so `kill` loses it.
+   */
+  fillPool(): void {
+    this.#poolQueue ??= [];
+  }
+
+  drainPool(): void {
+    const queue = this.#poolQueue ?? [];
+    this.#poolQueue = undefined;
+    for (const resume of queue) resume();
+  }
+
+  /** Resolves when the pool is not full. It never does if the process ends before that. */
+  freeThread(): Promise<void> {
+    const queue = this.#poolQueue;
+    return queue === undefined ? Promise.resolve() : new Promise((resolve) => queue.push(resolve));
   }
 
   /** Drops the last durable batches, as LevelDB can after corruption, with or without a line in its own log. */
@@ -185,6 +207,7 @@ export class SimulatedDisk {
 
   /** Runs a disk call for a process. If that process has ended (`generation` is old), the call never settles. */
   async guard<Result>(generation: number, action: () => Promise<Result> | Result): Promise<Result> {
+    if (this.#poolQueue !== undefined) await this.freeThread();
     if (generation !== this.#generation) return new Promise(() => undefined);
     const result = await action();
     return generation === this.#generation ? result : new Promise(() => undefined);
@@ -283,6 +306,7 @@ export class SimulatedDisk {
     this.#isClaimed = false;
     this.#isHeld = false;
     this.#waiting = [];
+    this.#poolQueue = undefined;
     this.#failures.length = 0;
   }
 
@@ -332,7 +356,7 @@ class Mount implements Disk {
           this.#guard(() => {
             for (const [key, value] of this.#disk.records()) if (key >= from) visit(key, Uint8Array.from(value));
           }),
-        reclaim: () => Promise.resolve(),
+        reclaim: () => this.#disk.freeThread(),
         close: () => this.#guard(() => this.#disk.unclaim()),
       };
     });
@@ -372,11 +396,12 @@ class Mount implements Disk {
   async openSlots(name: string): Promise<SlotFile> {
     return this.#guard(() => ({
       write: (offset: number, bytes: Uint8Array) => this.#guard(() => this.#disk.writeSlot(name, offset, bytes)),
-      close: () => Promise.resolve(),
+      close: () => this.#disk.freeThread(),
     }));
   }
 
   async createStream(name: string): Promise<FileSink> {
+    await this.#disk.freeThread();
     const chunks: Uint8Array[] = [];
     return {
       write: (bytes) =>
@@ -384,7 +409,7 @@ class Mount implements Disk {
           chunks.push(Uint8Array.from(bytes));
         }),
       commit: () => this.#guard(() => this.#disk.putFile(name, Buffer.concat(chunks))),
-      abort: () => Promise.resolve(),
+      abort: () => this.#disk.freeThread(),
     };
   }
 
@@ -396,7 +421,7 @@ class Mount implements Disk {
         byteLength: bytes.length,
         read: (offset: number, length: number) =>
           this.#guard(() => Uint8Array.from(bytes.subarray(offset, offset + length))),
-        close: () => Promise.resolve(),
+        close: () => this.#disk.freeThread(),
       };
     });
   }
