@@ -8,16 +8,10 @@ import { join, relative } from 'node:path';
 import { root } from './lib/root.mjs';
 import { run, tool } from './lib/run.mjs';
 import { build, install } from './lib/setup.mjs';
-import { seedFromCommit } from './property-seed.mjs';
+import { propertySeed } from './property-seed.mjs';
 
 const requireAll = process.env.CI_REQUIRE_ALL === '1';
 const tests = { passed: 0, failed: 0, skipped: 0, files: [] };
-
-// In CI the seed of the property tests comes from the commit, so the commit is enough to replay a failure.
-if (process.env.CI && !process.env.FC_SEED) {
-  const seed = seedFromCommit();
-  if (seed !== undefined) process.env.FC_SEED = String(seed);
-}
 
 // Colours are only for terminals.
 if (!process.stdout.isTTY) process.env.NO_COLOR = '1';
@@ -29,6 +23,7 @@ process.env.GOGC ??= '300';
 const isThorough = process.argv.includes('--thorough');
 const isQuick = !isThorough && !process.argv.includes('--slow');
 if (isQuick) process.env.QUICK_TESTS = '1';
+const seed = propertySeed();
 
 // The linter needs all types anyway, so it also reports the compiler's errors.
 const lintFlags = ['--type-check', ...(process.stdout.isTTY ? [] : ['--format=unix'])];
@@ -47,7 +42,9 @@ const checks = [
   // These tests reach no other machine, and each process that they start would parse the extra certificates.
   [{ name: 'tests', run: () => vitest('tests', projects, { env: { NODE_EXTRA_CA_CERTS: undefined } }) }],
 ];
-const slowChecks = [[{ name: 'slow tests', run: (options) => vitest('slow', ['--project=slow'], options) }]];
+const slowChecks = [
+  [{ name: 'slow tests', run: (options) => vitest('slow', ['--project=slow', '--project=simulations'], options) }],
+];
 
 /** The steps of one stage run in parallel, one per core, because most of them are single-threaded. */
 const stages = [
@@ -152,7 +149,7 @@ function report() {
   const slow = tests.files.filter((file) => file.seconds >= 1).sort((a, b) => b.seconds - a.seconds);
   if (slow.length > 0) lines.push('', 'slowest test files');
   for (const file of slow.slice(0, 10)) lines.push(`${`${file.seconds.toFixed(1)} s`.padStart(9)}  ${file.name}`);
-  if (process.env.FC_SEED) lines.push('', `property tests: FC_SEED=${process.env.FC_SEED}`);
+  lines.push('', `property tests: FC_SEED=${seed}`);
   if (isQuick) lines.push('', 'CI runs more: npm test -- --thorough, and npm run test:slow');
   // If a step failed but no test did, as with lint or a test file that does not load, count the step as one failed
   // test.

@@ -1,2 +1,1 @@
 export function propertySeed(): number;
-export function seedFromCommit(): number | undefined;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { waitFor } from '@lockd/testkit';
+import { WAIT_MS, waitFor } from '@lockd/testkit';
 import { expect, test } from 'vitest';
 import { sleep } from '../src/clock.ts';
 import { Namespaces, namespaceProblem } from '../src/cluster/namespaces.ts';
@@ -53,7 +53,7 @@ if (namespaceProblem() === undefined) {
           () => false,
         );
         return isOpen ? attempt : undefined;
-      }, 10_000);
+      }, WAIT_MS);
       if (socket === undefined) throw new Error('the node could not be reached');
       let received = '';
       socket.on('data', (chunk: Buffer) => (received += chunk.toString()));
@@ -80,5 +80,5 @@ if (namespaceProblem() === undefined) {
       child.kill('SIGKILL');
       networks.close();
     }
-  }, 60_000);
+  });
 }

@@ -96,7 +96,7 @@ async function projectWith(first, { onTestFinished }, { peers = 'this-machine', 
 }
 
 const untilReason = (app, pattern) =>
-  expect.poll(async () => (await app.call('status')).reason, { timeout: 60_000, interval: 200 }).toMatch(pattern);
+  expect.poll(async () => (await app.call('status')).reason, { interval: 200 }).toMatch(pattern);
 
 async function expectLocksKept(guests, other) {
   for (const guest of guests) {
@@ -162,7 +162,7 @@ describe.concurrent.for(['this-machine', 'a list'])('with %s as peers', (peers) 
       cpSync(join(work, THIS, 'dist/prebuilds'), join(project.installed, 'dist/prebuilds'), { recursive: true });
       await untilReason(guest, /thread/i);
       project.install(THIS);
-      await expect.poll(() => guest.call('status'), { timeout: 60_000 }).toMatchObject({ isHost: true, reason: null });
+      await expect.poll(() => guest.call('status')).toMatchObject({ isHost: true, reason: null });
       await expectLocksKept(guests, await project.start());
     },
   );

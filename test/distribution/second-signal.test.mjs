@@ -62,7 +62,7 @@ async function start({ page = GUIDE, job = 'plainJob', launcher = [], listen = '
       // The whole group has ended.
     }
   });
-  const printed = (pattern) => until(`the output ${pattern}`, () => pattern.exec(run.stdout) ?? undefined, 90_000);
+  const printed = (pattern) => until(`the output ${pattern}`, () => pattern.exec(run.stdout) ?? undefined);
   const pid = Number((await printed(/started (\d+)/))[1]);
   return {
     run,

@@ -13,6 +13,12 @@ export function reservePorts(count: number): Promise<number>;
 /** Claims all of these ports, or none if one is claimed or in use. By default, until this process exits. */
 export function claimPorts(ports: readonly number[], durationMs?: number): Promise<boolean>;
 
+/** The timeout of a test. It only detects a hang: on a busy machine, a test can take ten times as long as usual. */
+export const HANG_MS: number;
+
+/** The default timeout of a wait. It ends before the test does, so that the error names what was awaited. */
+export const WAIT_MS: number;
+
 type Look<Value> = () => Value | undefined | false | Promise<Value | undefined | false>;
 
 /**
@@ -39,7 +45,7 @@ export const LOCKD_BIN: string;
 
 /**
  * A child process, and its output on the streams that are pipes. It is killed when this process exits. Timeouts default
- * to 30 s.
+ * to `WAIT_MS`.
  */
 export class Subprocess {
   readonly child: ChildProcess;
@@ -74,7 +80,7 @@ export class LockdProcess extends Subprocess {
   constructor(args: readonly string[], environment?: NodeJS.ProcessEnv, options?: LockdOptions);
 }
 
-/** Runs a `LockdProcess` to its end. After `timeoutMs` (30 s), kills it and rejects. */
+/** Runs a `LockdProcess` to its end. After `timeoutMs` (`WAIT_MS`), kills it and rejects. */
 export function runCli(
   args: readonly string[],
   environment?: NodeJS.ProcessEnv,

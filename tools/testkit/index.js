@@ -3,4 +3,4 @@ export { claimPorts, freePorts, neighbouringPorts, reservePorts } from './ports.
 export { BUILT_LOCKD, jsonLines, LOCKD_BIN, LockdProcess, lockd, runCli, Subprocess } from './processes.js';
 export { firstUnlessFull, Release, releasesSince, upgradesSince } from './release.js';
 export * from './sample-size.js';
-export { until, waitFor, within } from './until.js';
+export { HANG_MS, until, WAIT_MS, waitFor, within } from './until.js';

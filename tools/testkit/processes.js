@@ -1,11 +1,10 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { until, within } from './until.js';
+import { until, WAIT_MS, within } from './until.js';
 
 export const BUILT_LOCKD = fileURLToPath(new URL('../../packages/lockd/bin/lockd.js', import.meta.url));
 export const LOCKD_BIN = process.env.TESTED_COMMAND ?? BUILT_LOCKD;
 
-const TIMEOUT_MS = 30_000;
 /** Number of characters of stderr to keep. It is bounded because a node may log for hours. */
 const KEPT_STDERR = 1 << 20;
 
@@ -53,7 +52,7 @@ export class Subprocess {
     return running.has(this.child);
   }
 
-  async ended(timeoutMs = TIMEOUT_MS) {
+  async ended(timeoutMs = WAIT_MS) {
     if (await within(this.#closed, timeoutMs)) return this.child.exitCode;
     const command = this.child.spawnargs.slice(1).join(' ');
     throw new Error(`waited ${timeoutMs} ms for ${command} to end\n${this.stdout}\n${this.stderr}`);
@@ -70,7 +69,7 @@ export class Subprocess {
   }
 
   // React to the output instead of polling it, because benchmarks measure the time until an event.
-  async event(name, timeoutMs = TIMEOUT_MS) {
+  async event(name, timeoutMs = WAIT_MS) {
     let look;
     const printed = new Promise((resolve) => {
       look = () => {
@@ -93,7 +92,7 @@ export class Subprocess {
       return look();
     };
     try {
-      return await until(what, lookWhileItRuns, TIMEOUT_MS);
+      return await until(what, lookWhileItRuns);
     } catch (error) {
       throw new Error(`${what}: ${error.message}\n${this.stderr}`, { cause: error });
     }

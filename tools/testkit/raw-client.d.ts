@@ -18,7 +18,7 @@ export class RawClient {
   private constructor();
   /** Connects without sending a hello. */
   static dial(url: string, options?: DialOptions): Promise<RawClient>;
-  /** Connects, sends a hello, and waits for the welcome: by default for 25 s. */
+  /** Connects, sends a hello, and waits for the welcome: by default for `WAIT_MS`. */
   static connect(
     url: string,
     hello?: Partial<Hello>,
@@ -43,7 +43,7 @@ export class RawClient {
 }
 
 /**
- * Sends an admin request to one node only. Resolves to undefined if the node does not respond within `timeoutMs` (20
- * s), or closes the connection first. The request may then have been executed or not.
+ * Sends an admin request to one node only. Resolves to undefined if the node does not respond within `timeoutMs`
+ * (`WAIT_MS`), or closes the connection first. The request may then have been executed or not.
  */
 export function askAdmin(url: string, op: string, args?: object, timeoutMs?: number): Promise<AdminAnswer | undefined>;

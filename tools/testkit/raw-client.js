@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { codecFor, jsonCodec, PROTOCOL_VERSION, REPLY, TYPE } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
-import { until, within } from './until.js';
+import { until, WAIT_MS, within } from './until.js';
 
 export class RawClient {
   received = [];
@@ -31,7 +31,7 @@ export class RawClient {
     return client;
   }
 
-  static async connect(url, hello = {}, { timeoutMs = 25_000, ...options } = {}) {
+  static async connect(url, hello = {}, { timeoutMs = WAIT_MS, ...options } = {}) {
     const client = new RawClient(url, options);
     const handshake = once(client.#socket, 'open').then(() =>
       client.exchange([['hello', { version: PROTOCOL_VERSION, client: 'test', ...hello }]], (message, done) => {
@@ -95,7 +95,7 @@ export class RawClient {
   }
 }
 
-export async function askAdmin(url, op, args = {}, timeoutMs = 20_000) {
+export async function askAdmin(url, op, args = {}, timeoutMs = WAIT_MS) {
   const endMs = performance.now() + timeoutMs;
   const client = await RawClient.connect(url, { client: 'operator' }, { timeoutMs }).catch(() => undefined);
   if (client === undefined) return undefined;

@@ -1,3 +1,6 @@
+export const HANG_MS = 120_000;
+export const WAIT_MS = HANG_MS * 0.75;
+
 export async function waitFor(look, timeoutMs, intervalMs, signal) {
   const endMs = performance.now() + timeoutMs;
   for (;;) {
@@ -8,7 +11,7 @@ export async function waitFor(look, timeoutMs, intervalMs, signal) {
   }
 }
 
-export async function until(what, look, timeoutMs = 25_000, intervalMs = 10) {
+export async function until(what, look, timeoutMs = WAIT_MS, intervalMs = 10) {
   const value = await waitFor(look, timeoutMs, intervalMs);
   if (value === undefined) throw new Error(`waited ${timeoutMs} ms for ${what}`);
   return value;

@@ -34,4 +34,4 @@ test('the nightly-job example stops its nodes and removes its data on SIGTERM', 
     for (const pid of processesOf(folder)) process.kill(pid, 'SIGKILL');
     rmSync(folder, { recursive: true, force: true });
   }
-}, 60_000);
+});

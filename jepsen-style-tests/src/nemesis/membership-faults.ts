@@ -6,6 +6,9 @@ import { canIdentifyDialers } from '../cluster/dialer.ts';
 import type { Random } from '../random.ts';
 import { type Fault, type FaultContext, type FaultOutcome, LEADER_WITHIN_MS, NOBODY_LEADS } from './fault.ts';
 
+/** Another fault may have paused the node. */
+const ADMIN_TIMEOUT_MS = 20_000;
+
 /** How long one change of members may take, with everything that it waits for. */
 const STEP_WITHIN_MS = 20_000;
 
@@ -61,7 +64,7 @@ class Membership {
       async () => {
         const node = this.#cluster.leader()?.name ?? this.#cluster.followers()[0];
         if (node === undefined) return undefined;
-        const answer = await askAdmin(this.#cluster.clientUrl(node), op, args);
+        const answer = await askAdmin(this.#cluster.clientUrl(node), op, args, ADMIN_TIMEOUT_MS);
         if (answer?.ok === true) return true;
         last = answer?.reason ?? 'no answer';
         // Count "unknown member" as a successful removal: an earlier attempt may have removed the member, and only its
@@ -106,7 +109,7 @@ async function restore(cluster: Cluster): Promise<void> {
     const members = await waitFor(async () => {
       const leader = cluster.leader()?.name;
       if (leader === undefined) return undefined;
-      const answer = await askAdmin(cluster.clientUrl(leader), 'member-list');
+      const answer = await askAdmin(cluster.clientUrl(leader), 'member-list', {}, ADMIN_TIMEOUT_MS);
       return answer?.ok === true
         ? (answer['members'] as readonly { readonly name: string; readonly role: string }[])
         : undefined;

@@ -30,7 +30,7 @@ test('a 0.2.0 client under access control can lock its permitted prefix, and rep
   const endpoints = [node.clientUrl];
   await using billing = await connect({ endpoints, credentials: 'billing', onReleaseError: () => {} });
   await using root = await connect({ endpoints, credentials: 'root' });
-  await expect.poll(async () => (await node.status()).level, { timeout: 20_000 }).toBe(3);
+  await expect.poll(async () => (await node.status()).level).toBe(3);
   await root.acquire('mail/1');
   const { signal, session } = await billing.acquire('billing/1');
 
@@ -41,5 +41,5 @@ test('a 0.2.0 client under access control can lock its permitted prefix, and rep
   expect((await billing.acquire('billing/2')).session).toBe(session);
   await expect(billing.acquire('billing/3')).rejects.toMatchObject({ code: 'LOCKD_OVERLOADED', retryable: true });
   await root.acquire('billing/1', { steal: true, metadata: { reason: 'it hangs' } });
-  await expect.poll(() => signal.reason as unknown, { timeout: 20_000 }).toMatchObject({ reason: 'stolen' });
+  await expect.poll(() => signal.reason as unknown).toMatchObject({ reason: 'stolen' });
 }, 240_000);

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
-import { waitFor } from '@lockd/testkit';
+import { WAIT_MS, waitFor } from '@lockd/testkit';
 import { expect, test } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { lockdOrThrow } from '../../src/cluster/lockd-cli.ts';
@@ -57,9 +57,9 @@ test('nodes started from copied data directories never serve, whether the origin
           role: expect.stringMatching(/^(joining|damaged)$/) as string,
           reason: expect.stringMatching(/already runs at|was copied/) as string,
         };
-        await expect.poll(() => copiesIn(copies), { timeout: 20_000 }).toMatchObject(cluster.names.map(() => refused));
+        await expect.poll(() => copiesIn(copies)).toMatchObject(cluster.names.map(() => refused));
         const { grants } = load.ledger;
-        const goesOn = await waitFor(() => load.ledger.grants > grants + 20, 20_000);
+        const goesOn = await waitFor(() => load.ledger.grants > grants + 20, WAIT_MS);
         expect(goesOn, `originals ${what}: the load gets grants`).toBe(true);
         await back(cluster, victim);
         expect(await cluster.waitForHealth(30_000), `originals ${what}: all take part again`).toBe(true);

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LOCKD_BIN, waitFor } from '@lockd/testkit';
+import { LOCKD_BIN, WAIT_MS, waitFor } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
 import { Cluster } from '../../src/cluster/cluster.ts';
 import { Network } from '../../src/cluster/network.ts';
@@ -59,7 +59,7 @@ describe('real disks that fail (known bugs 40 and 41)', () => {
         const outcome = await fault.run(context, random);
         expect(outcome).toMatchObject({ worked: true });
         expect(await cluster.waitForHealth(30_000)).toBe(true);
-        expect(await waitFor(() => load.ledger.grants > 0, 20_000), 'the load gets grants').toBe(true);
+        expect(await waitFor(() => load.ledger.grants > 0, WAIT_MS), 'the load gets grants').toBe(true);
         await load.stop();
         expect(load.ledger.violations).toEqual([]);
       } finally {

@@ -1,5 +1,5 @@
 import { connect, type HeldLock } from '@lockd/client';
-import { waitFor } from '@lockd/testkit';
+import { WAIT_MS, waitFor } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
 import { monotonicNs } from '../../src/clock.ts';
 import { LockLoad } from '../support/lock-load.ts';
@@ -17,8 +17,8 @@ describe('kill -9 of real node processes', () => {
       const gapsMs: number[] = [];
       for (let kill = 0; kill < KILLS; kill++) {
         const before = load.ledger.grants;
-        expect(await waitFor(() => load.ledger.grants > before + 50, 20_000), 'the load gets grants').toBe(true);
-        const leader = await waitFor(() => cluster.leader(), 20_000);
+        expect(await waitFor(() => load.ledger.grants > before + 50, WAIT_MS), 'the load gets grants').toBe(true);
+        const leader = await waitFor(() => cluster.leader(), WAIT_MS);
         if (leader === undefined) throw new Error('no leader');
         const startNs = monotonicNs();
         await cluster.node(leader.name).kill();
@@ -47,14 +47,14 @@ describe('kill -9 of real node processes', () => {
       for (let lock = 0; lock < 20; lock++) kept.push(await keeper.acquire(`kept:${lock}`));
       const waiting = keeper.acquire('kept:0', { wait: '60s' });
       const before = load.ledger.grants;
-      await waitFor(() => load.ledger.grants > before + 50, 20_000);
+      await waitFor(() => load.ledger.grants > before + 50, WAIT_MS);
 
       await Promise.all([...cluster.nodes.values()].map((node) => node.kill()));
       await Promise.all([...cluster.nodes.values()].map((node) => node.start()));
       expect(await cluster.waitForHealth(20_000)).toBe(true);
 
       const grantsThen = load.ledger.grants;
-      expect(await waitFor(() => load.ledger.grants > grantsThen + 50, 20_000), 'every worker goes on').toBe(true);
+      expect(await waitFor(() => load.ledger.grants > grantsThen + 50, WAIT_MS), 'every worker goes on').toBe(true);
       const reader = await connect({ endpoints: [...endpoints] });
       for (const lock of kept) {
         const found = await reader.inspect(lock.name);

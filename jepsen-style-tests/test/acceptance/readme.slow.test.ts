@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
+import { WAIT_MS } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
 import { freePorts } from '../../src/cluster/cluster.ts';
 import { Random } from '../../src/random.ts';
@@ -44,7 +45,7 @@ describe('the README and the guides, as written', () => {
       expect(said[0]).toMatch(/is the leader in term \d+/);
       expect(said[1]).toMatch(/holding nightly-report with fencing token \d+/);
     });
-  }, 60_000);
+  });
 
   test('the README’s first example takes its lock and runs its job', async () => {
     const dataDir = mkdtempSync(join(tmpdir(), 'lockd-embedded-'));
@@ -54,7 +55,7 @@ describe('the README and the guides, as written', () => {
       file,
       block(README, 'js', 'embed(').replace('peers:', `...${JSON.stringify({ port, dataDir })}, peers:`),
     );
-    const child = spawn(process.execPath, [file], { stdio: ['ignore', 'pipe', 'inherit'], timeout: 50_000 });
+    const child = spawn(process.execPath, [file], { stdio: ['ignore', 'pipe', 'inherit'], timeout: WAIT_MS });
     const exited = once(child, 'exit');
     try {
       const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
@@ -66,7 +67,7 @@ describe('the README and the guides, as written', () => {
       rmSync(file);
       rmSync(dataDir, { recursive: true });
     }
-  }, 60_000);
+  });
 
   test('the createNode example in the guide starts a node that grants a lock', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-embedded-'));
@@ -86,7 +87,7 @@ describe('the README and the guides, as written', () => {
       rmSync(file);
       rmSync(directory, { recursive: true });
     }
-  }, 60_000);
+  });
 
   test('the development guide’s test passes in parallel and again, and its reset deletes the data', async () => {
     const dataDir = mkdtempSync(join(tmpdir(), 'lockd-embedded-'));
@@ -107,7 +108,7 @@ describe('the README and the guides, as written', () => {
       rmSync(file);
       rmSync(dataDir, { recursive: true, force: true });
     }
-  }, 60_000);
+  });
 
   test('the example tests in docs/guides/testing.md pass as written', async () => {
     const file = join(ROOT, `packages/lockd/try-${process.pid}.test.mjs`);
@@ -118,5 +119,5 @@ describe('the README and the guides, as written', () => {
     } finally {
       rmSync(file);
     }
-  }, 60_000);
+  });
 });

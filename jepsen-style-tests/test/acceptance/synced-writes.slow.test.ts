@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
-import { waitFor } from '@lockd/testkit';
+import { WAIT_MS, waitFor } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
 import { withRealCluster } from '../support/real-cluster.ts';
 
@@ -48,7 +48,7 @@ describe('real processes: an acknowledged operation is on stable storage (needs 
             return { file, tracer, isAttached: () => said.includes('attached') };
           });
           for (const tracer of tracers)
-            expect(await waitFor(() => tracer.isAttached(), 10_000), 'strace attaches').toBe(true);
+            expect(await waitFor(() => tracer.isAttached(), WAIT_MS), 'strace attaches').toBe(true);
           for (let operation = 0; operation < OPERATIONS / 2; operation++)
             await (await client.acquire('traced')).release();
           const ended = tracers.map(({ tracer }) => once(tracer, 'exit'));
@@ -66,6 +66,5 @@ describe('real processes: an acknowledged operation is on stable storage (needs 
         rmSync(directory, { recursive: true, force: true });
       }
     },
-    60_000,
   );
 });

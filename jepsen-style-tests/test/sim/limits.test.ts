@@ -20,7 +20,7 @@ describe('limits that reduce a simulated run', { tags: 'thorough' }, () => {
   let whole: Awaited<ReturnType<typeof runWith>>;
   beforeAll(async () => {
     whole = await runWith({});
-  }, 60_000);
+  });
 
   test('a simulated fault picks the same targets when the seed is replayed without the other faults', async () => {
     // Pick a network partition, because its targets do not depend on which nodes are leading or running.
@@ -34,26 +34,26 @@ describe('limits that reduce a simulated run', { tags: 'thorough' }, () => {
     expect(result.strikes.map((strike) => strike.name)).toEqual([name]);
     expect(faults.slice(0, 2)).toEqual(whole.faults.slice(at, at + 2));
     expect(result).toMatchObject({ clients: 1, failure: undefined });
-  }, 60_000);
+  });
 
   test('replaying a simulation with all of its faults listed explicitly gives the same result as the original run', async () => {
     const named = await runWith({ only: drawnNames(whole.result), untilMs: 60_000 });
     expect(named.result).toEqual(whole.result);
-  }, 60_000);
+  });
 
   test('the simulator’s untilMs option stops fault injection early, and the run continues to check that the cluster recovers', async () => {
     const { result } = await runWith({ only: [], untilMs: 5_000 });
     expect(result).toMatchObject({ strikes: [], faultsEndedMs: 5_000, failure: undefined });
     expect(result.simulatedMs).toBeGreaterThan(5_000);
     expect(result.simulatedMs).toBeLessThan(30_000);
-  }, 60_000);
+  });
 
   test('a simulated cluster still bootstraps if fault injection stops before the bootstrap has finished', async () => {
     for (const untilMs of [0, 100, 250]) {
       const { result } = await runWith({ only: [], untilMs });
       expect(result, `until ${untilMs} ms`).toMatchObject({ faultsEndedMs: untilMs, failure: undefined });
     }
-  }, 60_000);
+  });
 });
 
 /**

@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LOCKD_BIN } from '@lockd/testkit';
+import { LOCKD_BIN, WAIT_MS } from '@lockd/testkit';
 import { Cluster } from '../../src/cluster/cluster.ts';
 import { Network } from '../../src/cluster/network.ts';
 import { Random } from '../../src/random.ts';
@@ -42,7 +42,7 @@ export async function withRealCluster<T>(
   try {
     prepare(cluster);
     await cluster.start();
-    if (!(await cluster.waitForHealth(20_000))) throw new Error('no leader that everybody knows within 20 s');
+    if (!(await cluster.waitForHealth(WAIT_MS))) throw new Error('no leader that everybody knows');
     const endpoints = [...cluster.nodes.values()].map((node) => `ws://127.0.0.1:${node.spec.clientPort}`);
     return await use({ cluster, endpoints, directory });
   } catch (error) {

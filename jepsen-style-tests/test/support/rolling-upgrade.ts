@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
 import type { Release } from '@lockd/testkit';
-import { LOCKD_BIN, waitFor } from '@lockd/testkit';
+import { LOCKD_BIN, WAIT_MS, waitFor } from '@lockd/testkit';
 import { askAdmin } from '@lockd/testkit/raw-client';
 import { LATEST_LEVEL } from 'lockd/service';
 import { expect } from 'vitest';
@@ -34,7 +34,7 @@ export async function checkRollingUpgrade(release: Release, level: number): Prom
       const checkProgress = async (): Promise<void> => {
         for (const load of loads) {
           const { grants } = load.ledger;
-          const more = await waitFor(() => load.ledger.grants > grants + 20, 20_000);
+          const more = await waitFor(() => load.ledger.grants > grants + 20, WAIT_MS);
           expect(more, 'the load gets grants').toBe(true);
         }
         for (const keeper of keepers) expect(await keeper.problems()).toEqual([]);
@@ -70,7 +70,7 @@ export async function roll(cluster: Cluster, bin: string, afterEach: () => Promi
     await end(node);
     node.bin = bin;
     await node.start();
-    expect(await cluster.waitForHealth(20_000), `${node.spec.name} is back`).toBe(true);
+    expect(await cluster.waitForHealth(WAIT_MS), `${node.spec.name} is back`).toBe(true);
     await afterEach();
   }
 }
@@ -80,7 +80,7 @@ async function finishUpgrade(cluster: Cluster): Promise<void> {
   const answer = await waitFor(async () => {
     const reply = await askAdmin(url as string, 'finish-upgrade');
     return reply?.ok === true ? reply : undefined;
-  }, 20_000);
+  }, WAIT_MS);
   expect(answer?.['level']).toBe(LATEST_LEVEL);
 }
 
@@ -98,7 +98,7 @@ async function checkDowngradeRefused(cluster: Cluster, release: Release): Promis
   // All at once, because the outage must be shorter than the session TTL of the load.
   await Promise.all(nodes.map(checkRefusal));
   await Promise.all(nodes.map((node) => node.start()));
-  expect(await cluster.waitForHealth(20_000)).toBe(true);
+  expect(await cluster.waitForHealth(WAIT_MS)).toBe(true);
 }
 
 /** Returns the SHA-1 hash of each file in a node's data directory, by path. */

@@ -1,10 +1,6 @@
 import { expect } from 'vitest';
-import { monotonicNs } from '../../src/clock.ts';
 import { optionsOf } from '../../src/sim/options.ts';
 import type { Simulate, SimulationRequest, SimulationResult, WorldName } from '../../src/sim/simulation.ts';
-
-/** The wall-clock limit for trying random seeds. A slow machine therefore tries fewer seeds. */
-const FRESH_SECONDS = 20;
 
 /** Runs a simulation twice, expects identical traces, and returns the result. */
 export async function expectSameRunTwice(
@@ -22,15 +18,13 @@ export async function expectSameRunTwice(
 }
 
 /**
- * Runs the simulation with up to `seedsMax` seeds derived from `FC_SEED`, expects each to pass, and prints the seeds.
+ * Runs the simulation with `count` seeds derived from `FC_SEED`, expects each to pass, and prints the seeds.
  */
-export async function expectFreshSeedsClean(simulate: Simulate, world: WorldName, seedsMax: number): Promise<void> {
+export async function expectFreshSeedsClean(simulate: Simulate, world: WorldName, count: number): Promise<void> {
   const from = (Number(process.env['FC_SEED']) >>> 0) + 1_000_000;
-  const untilNs = monotonicNs() + FRESH_SECONDS * 1e9;
-  let seed = from;
-  for (; seed < from + seedsMax && monotonicNs() < untilNs; seed += 1) {
+  for (let seed = from; seed < from + count; seed += 1) {
     const { failure } = await simulate({ seed });
     expect(failure?.message, `npm run sim -- ${optionsOf({ seed, world })} --trace`).toBeUndefined();
   }
-  process.stdout.write(`simulated the world ${world} with seeds ${from}..${seed - 1}\n`);
+  process.stdout.write(`simulated the world ${world} with seeds ${from}..${from + count - 1}\n`);
 }

@@ -104,7 +104,7 @@ describe.each(['SQLite', ...servers] as const)('in %s', (name) => {
     await Promise.all([fence.guard(older, query), (async () => fence.guard(older, query))()]);
     expect(warnings).toEqual([]);
     const unawaited = [fence.guard(older, query), fence.guard(older, query)];
-    await expect.poll(() => warnings, { timeout: 20_000 }).not.toEqual([]);
+    await expect.poll(() => warnings).not.toEqual([]);
     await Promise.all(unawaited);
     expect(warnings).toEqual([expect.stringContaining('"seat" was not awaited')]);
     await shop.one.query('ROLLBACK');
@@ -148,7 +148,7 @@ async function somebodyWaits(name: DatabaseName): Promise<void> {
       ? 'SELECT 1 FROM pg_locks WHERE NOT granted'
       : "SELECT 1 FROM information_schema.innodb_trx WHERE trx_state = 'LOCK WAIT'";
   // MySQL refreshes this table only if it has not been read for 100 ms.
-  const pace = { interval: 150, timeout: 20_000 };
+  const pace = { interval: 150 };
   await expect.poll(async () => (await rowsOf(observer.query(sql))).length, pace).toBeGreaterThan(0);
   await observer.close();
 }

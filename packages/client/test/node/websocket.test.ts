@@ -11,7 +11,7 @@ import {
   type ServerMessage,
   SUBPROTOCOL_JSON,
 } from '@lockd/client/protocol';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
 
 const servers: WebSocketServer[] = [];
@@ -248,7 +248,8 @@ test("with onDisconnect: 'release', the process can exit after close() leaves th
     await client.close();
   `;
   const cwd = new URL('../..', import.meta.url);
-  const child = spawn(process.execPath, ['--input-type=module', '-e', program], { cwd, timeout: 25_000 });
+  const child = spawn(process.execPath, ['--input-type=module', '-e', program], { cwd });
+  onTestFinished(() => void child.kill());
   expect(await once(child, 'exit')).toEqual([0, null]);
   expect(received.map(([type]) => type)).not.toContain('goodbye');
 });

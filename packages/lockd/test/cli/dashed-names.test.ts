@@ -4,7 +4,7 @@ import { LOCKD_BIN, lockd } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestNodes } from '../support/nodes.ts';
 
-describe('a name that begins with a dash, after --', { timeout: 90_000 }, () => {
+describe('a name that begins with a dash, after --', () => {
   let cluster: TestNodes;
   let endpoints: readonly string[];
   /** Listens at the peer address of the node -x. */

@@ -46,5 +46,4 @@ test.skipIf(process.platform !== 'linux')(
       rmSync(dataDir, { recursive: true });
     }
   },
-  60_000,
 );

@@ -11,8 +11,6 @@ import { sleep } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { StoppableClock } from '../support/stoppable-clock.ts';
 
-const POLL = { timeout: 20_000 };
-
 const clock = new StoppableClock();
 let cluster: TestNodes;
 const clients: LockClient[] = [];
@@ -94,7 +92,7 @@ test('lockd top shows the locks and name prefixes with the most waiting or grant
   for (let count = 0; count < 20; count++) await holder.withLock('counter', () => {});
   await crowd.tryAcquire('stuck');
   await expect
-    .poll(async () => (await json<TopReport>('top'))[0]?.names[0], POLL)
+    .poll(async () => (await json<TopReport>('top'))[0]?.names[0])
     .toMatchObject({ name: 'stuck', waiting: 200, busy: 1, holder: { metadata: { app: 'holder' } } });
   const [byGrants] = await json<TopReport>('top', '--sort', 'grants');
   expect(byGrants?.names[0]).toMatchObject({ name: 'counter', grants: 20 });
@@ -111,7 +109,7 @@ test('lockd top and why show on a follower that callers of the Redis adapter pol
   await redis.set('migrate', 'stuck', 'NX', 'EX', 3600);
   await redis.get('migrate');
   for (let count = 0; count < 30; count++) await redis.set('migrate', `v${count}`, 'NX', 'EX', 5);
-  await expect.poll(async () => (await lockd('top', 'migrate'))[1], POLL).toMatch(/\nmigrate .* ~30 /);
+  await expect.poll(async () => (await lockd('top', 'migrate'))[1]).toMatch(/\nmigrate .* ~30 /);
   expect((await lockd('why', 'migrate'))[1]).toContain('found it taken about 29 times');
 });
 
@@ -122,7 +120,7 @@ test('lockd history --lost lists a lost lock that many expired cooldown keys hav
   await mailer.acquire('mail/batch');
   await lockd('release', 'mail/batch', '--force', '--break', '0');
   await Promise.all(Array.from({ length: 30 }, (_, user) => redis.set(`mail/${user}`, '1', 'NX', 'EX', 1)));
-  await expect.poll(() => leader.status(), POLL).toMatchObject({ lostCount: lostCount + 31, keyExpiryCount: 30 });
+  await expect.poll(() => leader.status()).toMatchObject({ lostCount: lostCount + 31, keyExpiryCount: 30 });
   expect((await lockd('history', '--prefix', 'mail/', '--lost'))[1].match(/mail\/\w+/g)).toEqual(['mail/batch']);
   expect((await lockd('history', 'mail/7'))[1]).toContain('\n    the Redis key expired\n');
   const metrics = await (await fetch(`${leader.clientUrl.replace('ws:', 'http:')}/metrics`)).text();
@@ -136,9 +134,7 @@ test('lockd top and history print a hint for a name with a wildcard, an escape o
   expect((await lockd('top', 'odd*'))[1]).toContain('give the part before the *');
   expect((await lockd('history', 'odd*'))[1]).toContain('not a pattern');
   expect(await lockd('history', '-dash')).toEqual([64, expect.stringContaining('Put -- before a name')]);
-  await expect
-    .poll(async () => (await lockd('history', String.raw`odd\u0009name`))[1], POLL)
-    .toContain("write it as $'odd");
+  await expect.poll(async () => (await lockd('history', String.raw`odd\u0009name`))[1]).toContain("write it as $'odd");
   const longLines = async (...args: string[]) => (await lockd(...args))[1].match(/^.{200,}$/gm) ?? [];
   expect(await longLines('top', 'odd')).toEqual([expect.stringContaining('oddxxx')]);
   expect(await longLines('sessions')).toEqual([]);
@@ -171,7 +167,7 @@ test('lockd history shows who held a lock at a given time, even after a failover
   const downAt = Date.now();
   await Promise.all(['n1', 'n2', 'n3'].map((name) => cluster.startNode(name)));
   await (await client('cat')).acquire('report');
-  await expect.poll(async () => (await json<LockHistory>('history', 'report'))[0]?.current.length, POLL).toBe(1);
+  await expect.poll(async () => (await json<LockHistory>('history', 'report'))[0]?.current.length).toBe(1);
   const [after] = await json<LockHistory>('history', 'report');
   expect(after?.holds).toMatchObject(expected);
   expect(after?.gaps.some(({ since, until }) => since > 0 && since <= downAt && downAt <= until)).toBe(true);
@@ -180,4 +176,4 @@ test('lockd history shows who held a lock at a given time, even after a failover
   expect([code, text.match(/app=\w+/g)]).toEqual([0, ['app=ann']]);
   expect(text).toContain('Gap: holds that ended from');
   expect(await lockd('history', 'report', '--at', 'night')).toEqual([64, expect.stringContaining('such as 03:10')]);
-}, 60_000);
+});

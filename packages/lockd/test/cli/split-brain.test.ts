@@ -62,11 +62,11 @@ beforeAll(async () => {
   const { code, stderr } = await lockd('backup', at('backup'), '--endpoints', `127.0.0.1:${clientPort}`);
   if (code !== 0) throw new Error(stderr);
   await stopAll();
-}, 60_000);
+});
 afterEach(stopAll);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
+describe('split-brain protection (built package)', () => {
   test('lockd recover refuses to run if an old node responds at a peer address from the backup, or at an address in --endpoints', {
     tags: 'thorough',
   }, async () => {

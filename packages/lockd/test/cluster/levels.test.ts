@@ -13,7 +13,7 @@ let cluster: TestNodes | undefined;
 afterEach(async () => {
   await cluster?.stop();
   cluster = undefined;
-}, 30_000);
+});
 
 const levels = (nodes: TestNodes): (number | undefined)[] =>
   [...nodes.nodes.values()].map((node) => node.status().level);

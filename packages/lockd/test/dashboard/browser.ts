@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { delimiter, join } from 'node:path';
+import { WAIT_MS } from '@lockd/testkit';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect } from 'vitest';
 
@@ -54,6 +55,7 @@ export function useBrowser(): { open(node: { readonly clientUrl: string }, optio
       const proxy = await startProxy(Number(new URL(clientUrl).port));
       const viewport = { width, height: 800 };
       const page = await browser.newPage({ viewport });
+      page.setDefaultTimeout(WAIT_MS);
       cleanups.push(() => page.close(), proxy.stop);
       const own = `//127.0.0.1:${proxy.port}${PREFIX}`;
       const sockets: string[] = [];

@@ -36,7 +36,6 @@ describe.skipIf(LACKS_CHROMIUM)('lockd dashboard in Chromium', { timeout: 240_00
     cleanups.push(() => command.child.kill('SIGKILL'));
     const { url, key } = await command.event<{ url: string; key: string }>('ready');
     const tab = await browser.open({ clientUrl: url });
-    tab.page.setDefaultTimeout(60_000);
     const signIn = async (typed: string): Promise<void> => {
       await tab.page.getByLabel('Key').fill(typed);
       await tab.page.keyboard.press('Enter');

@@ -17,7 +17,7 @@ async function get(clientUrl: string, accept: string): Promise<Response> {
   return await fetch(clientUrl.replace('ws:', 'http:'), { headers: { accept } });
 }
 
-describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }, () => {
+describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', () => {
   const browser = useBrowser();
 
   test('the dashboard shows a login form if an auth token is required, and remembers the token until the user signs out', {

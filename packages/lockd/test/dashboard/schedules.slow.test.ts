@@ -15,7 +15,6 @@ import { LACKS_CHROMIUM, type Tab, useBrowser } from './browser.ts';
 
 const HOUR_MS = 3_600_000;
 const MARKUP = 'billing/<img src=x onerror=alert(1)>';
-const POLL = { timeout: 30_000 };
 const originMs = Math.floor(Date.now() / 600_000) * 600_000;
 const [hourly, daily] = [new ScheduleKeys(originMs, HOUR_MS), new ScheduleKeys(originMs - 4 * HOUR_MS, 24 * HOUR_MS)];
 
@@ -98,7 +97,7 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
   test('the tab lists the visible schedules with their ticks, problems first, and shows names as text', async () => {
     const { page, rows, screenshot, overflow } = await open('schedules');
     await expect
-      .poll(rows, POLL)
+      .poll(rows)
       .toEqual([
         ...['stuck', 'billing/sync-ledger', 'overdue', 'billing/reminders', 'failed', 'billing/invoices'],
         ...['ok', 'billing/exchange-rates', 'ok', 'billing/statements'],
@@ -118,10 +117,10 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
       expect(await overflow()).toBe(0);
     }
     await page.getByRole('searchbox').fill('NDER');
-    await expect.poll(rows, POLL).toEqual(['overdue', 'billing/reminders']);
+    await expect.poll(rows).toEqual(['overdue', 'billing/reminders']);
     await page.getByRole('searchbox').fill('');
     await page.getByRole('button', { name: '1 stuck' }).click();
-    await expect.poll(rows, POLL).toEqual(['stuck', 'billing/sync-ledger']);
+    await expect.poll(rows).toEqual(['stuck', 'billing/sync-ledger']);
     await page.getByRole('link', { name: 'billing/sync-ledger' }).click();
     await page.getByText('It is stuck').waitFor();
     await screenshot('schedule-stuck');
@@ -135,7 +134,7 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
       });
     }
     const { page, rows, screenshot, overflow } = await open('schedules');
-    await expect.poll(rows, POLL).toEqual(expect.arrayContaining(['paused, failed', 'paused']));
+    await expect.poll(rows).toEqual(expect.arrayContaining(['paused, failed', 'paused']));
     const row = page.getByRole('row', { name: 'billing/exchange-rates' });
     expect(await row.textContent()).toMatch(/paused by ops@admin-1.*pause ends in /);
     await screenshot('schedules-paused');
@@ -168,10 +167,10 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
   test('the overview stays healthy and counts the problems, and its search finds a schedule whose lock is free', async () => {
     const { page, rows, screenshot } = await open('overview');
     await page.getByText('3 schedules have a problem.').waitFor();
-    await expect.poll(() => page.title(), POLL).toMatch(/^Healthy/);
+    await expect.poll(() => page.title()).toMatch(/^Healthy/);
     await screenshot('schedules-overview');
     await page.getByRole('searchbox').fill('invoices');
-    await expect.poll(rows, POLL).toEqual(['failed', 'billing/invoices']);
+    await expect.poll(rows).toEqual(['failed', 'billing/invoices']);
     await record('billing/invoices', noteKey({ type: 'ran-now', tick: daily.at(0), ms: 1 }));
     await page.getByRole('link', { name: 'Schedules 2' }).waitFor();
   });

@@ -58,7 +58,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard with a credential that may see on
     for (let count = 0; count < 3; count++) await viewer.acquire('billing/2').catch(() => {});
     await other.acquire('billing/1', { steal: true });
     await page.getByRole('heading', { name: 'Refusing requests' }).waitFor();
-    await expect.poll(() => page.locator('.bars strong').allTextContents(), { timeout: 20_000 }).toEqual(['3', '1']);
+    await expect.poll(() => page.locator('.bars strong').allTextContents()).toEqual(['3', '1']);
     await page.locator('.card', { hasText: 'Latest losses' }).getByRole('link', { name: 'billing/1' }).waitFor();
     expect(await page.locator('.ticks').textContent()).toMatch(/(\d\d:\d\d:\d\d.*){4}/);
     const [card, axis] = [

@@ -81,7 +81,7 @@ describe('two instances', { timeout: 240_000 }, () => {
     expect(status.output).toContain(`no leader of cluster ${clusterId}`);
     expect(status.output).not.toMatch(/lockd recover|lockd member/);
     expect(await lockd([...replace, '--force', '--pause', '10s'])).toMatchObject({ code: 0 });
-    await until('a new session', async () => (await second.cluster.status()).state === 'ready', 30_000);
+    await until('a new session', async () => (await second.cluster.status()).state === 'ready');
     expect((await second.acquire('name')).token).toBeGreaterThan(token);
     await second.once('job', { key: 'today' }, job);
     expect(job).toHaveBeenCalledOnce();
@@ -204,7 +204,7 @@ test('an embedded instance exports its state as metrics, both before and after i
     `lockd_instance_cluster_info{cluster_id="${(await client.cluster.status()).clusterId}"} 1`,
     expect.stringContaining('lockd_build_info'),
   ]);
-}, 50_000);
+});
 
 describe('local faults', () => {
   test('embed() resolves if discovery fails, and status() reports the failure', async () => {

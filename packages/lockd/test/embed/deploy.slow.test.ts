@@ -120,7 +120,7 @@ async function untilVoters(pods: readonly Pod[]): Promise<void> {
     const voters = members.filter(({ role }) => role === 'voter').map(({ client }) => client ?? '');
     return voters.sort().join() === expected.join();
   };
-  await until(`the voters ${expected.join()}`, areVoters, 30_000);
+  await until(`the voters ${expected.join()}`, areVoters);
 }
 
 async function createCluster(options: StartOptions = {}): Promise<[Pod, Pod, Pod]> {
@@ -248,7 +248,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
       output: expect.stringContaining(`log of ${survivor.host}`),
     });
     await untilVoters([pods[1]!, pods[2]!, survivor]);
-    await until('a new session', async () => (await statusOf(survivor)).state === 'ready', 60_000);
+    await until('a new session', async () => (await statusOf(survivor)).state === 'ready');
     expect((await statusOf(survivor)).clusterId).not.toBe(clusterId);
     await expectGrant(survivor);
   });

@@ -13,10 +13,10 @@ let url: string;
 beforeAll(async () => {
   cluster = await TestNodes.start(1);
   url = (await cluster.leader()).clientUrl;
-}, 30_000);
+});
 afterAll(async () => {
   await cluster.stop();
-}, 30_000);
+});
 
 /** Checks that the node still serves: another client can acquire a lock and close its session. */
 async function expectServing(): Promise<void> {

@@ -17,7 +17,7 @@ const frames = [...page.matchAll(/^([→←]) (\[\[.*\]\])/gm)].map(([, arrow, f
 let nodes: TestNodes;
 beforeAll(async () => {
   nodes = await TestNodes.start(1);
-}, 30_000);
+});
 afterAll(() => nodes.stop(), 30_000);
 
 test('a node answers the example conversation in docs/internals/protocol.md as documented', async () => {
@@ -53,4 +53,4 @@ test('a node answers the example conversation in docs/internals/protocol.md as d
   }
   expect(await client?.closed()).toBe(1000);
   other.close();
-}, 30_000);
+});

@@ -228,6 +228,6 @@ describe.for(PROXIES)('behind $program', (proxy) => {
       expect((await rival.acquire('kept')).token).toBeGreaterThan(lock.token);
       // The proxy must not route the stopped node's path to another node.
       expect((await fetchText(port, `/locks/${name}/livez`)).status).toBeGreaterThanOrEqual(502);
-    }, 60_000);
+    });
   });
 });

@@ -7,7 +7,7 @@ import { type AddressInfo, createConnection, createServer as createTcpServer } f
 import { promisify } from 'node:util';
 import { connect } from '@lockd/client';
 import { readHeaders } from '@lockd/client/protocol';
-import { lockd } from '@lockd/testkit';
+import { lockd, WAIT_MS } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { TestNodes } from '../support/nodes.ts';
 
@@ -39,7 +39,7 @@ describe('unref()', () => {
     const source = `import { connect } from '${SDK}';
       const client = (await connect(${JSON.stringify(options)})).unref();\n${program}`;
     const args = ['--input-type=module', '-e', source];
-    return (await promisify(execFile)(process.execPath, args, { timeout: 25_000 })).stdout;
+    return (await promisify(execFile)(process.execPath, args, { timeout: WAIT_MS })).stdout;
   }
 
   test('client.unref() lets the process exit without close(), once its pending calls and callbacks have finished', async () => {
@@ -81,7 +81,7 @@ test('client.schedule() keeps the process alive after the cluster has stopped', 
     client.on('disconnected', () => setTimeout(() => client.close().then(() => console.log('alive')), 1500).unref());
     await client.withLock('alive', () => {});
     console.log('connected');`;
-  const running = promisify(execFile)(process.execPath, ['--input-type=module', '-e', source], { timeout: 60_000 });
+  const running = promisify(execFile)(process.execPath, ['--input-type=module', '-e', source], { timeout: WAIT_MS });
   await once(running.child.stdout as NodeJS.ReadableStream, 'data');
   await own.stop();
   expect((await running).stdout).toBe('connected\nalive\n');

@@ -27,4 +27,4 @@ test('lockd member replace does not mistake the damaged node, which is still run
   rmSync(cluster.dataDirOf(name), { recursive: true, force: true });
   await cluster.startNode(name);
   expect(await replaced).toBe(0);
-}, 90_000);
+});

@@ -44,7 +44,6 @@ test.each([1, 3])(
     await heir.next('granted');
     heir.close();
   },
-  60_000,
 );
 
 test('stopping a node reports an error if its final write fails, and the node accepts no more connections', async () => {

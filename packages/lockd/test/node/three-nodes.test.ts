@@ -7,10 +7,10 @@ describe('three nodes with real sockets and storage', () => {
 
   beforeAll(async () => {
     cluster = await TestNodes.start(3);
-  }, 30_000);
+  });
   afterAll(async () => {
     await cluster.stop();
-  }, 30_000);
+  });
 
   test('a client can open a session, acquire, renew, read and release through a follower', async () => {
     const follower = await cluster.follower();

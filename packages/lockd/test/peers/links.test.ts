@@ -294,7 +294,7 @@ describe('a link between two nodes', () => {
     const [a, b] = [new End('a', { b: oldPortB }), new End('b', { a: portA })];
     await a.start(portA);
     await b.start(portB, oldPortB);
-    await until('the warning', () => b.logged.find((line) => line.includes('cannot reach this node')), 15_000);
+    await until('the warning', () => b.logged.find((line) => line.includes('cannot reach this node')));
     expect(b.logged.at(-1)).toContain(
       `cannot reach a peer: it responds, but cannot reach this node at 127.0.0.1:${oldPortB}`,
     );
@@ -445,7 +445,7 @@ describe('a second process with a member’s data directory', () => {
       const heartbeats = setInterval(() => member.transport.send(heartbeat(name, peer, 1)), 100);
       cleanups.push(() => clearInterval(heartbeats));
       await copy.start(portCopy);
-      await until('the refusal', () => copy.heard.includes(`refused by ${peer}: already-running`), 10_000);
+      await until('the refusal', () => copy.heard.includes(`refused by ${peer}: already-running`));
       expect(other.transport.copies()).toMatchObject([
         { name, client: `ws://client-of-${name}`, isOriginalThere: true, start: 'second' },
       ]);
@@ -466,7 +466,7 @@ describe('a second process with a member’s data directory', () => {
     await until('the first one', () => other.isUp('a'));
     const again = start('a', { b: portPeer }, 'second');
     await again.start(portMember);
-    await until('the second one', () => again.isUp('b'), 10_000);
+    await until('the second one', () => again.isUp('b'));
     expect(again.heard.filter((word) => word.startsWith('refused'))).toEqual([]);
   });
 
@@ -484,7 +484,7 @@ describe('a second process with a member’s data directory', () => {
     await realDelay(PEER_LIMITS.askAfterMs + 500);
     expect([copy.isApart, copy.isUp('b'), other.heard]).toEqual([true, false, []]);
     other.transport.setPeers(new Map([['a' as NodeId, [`127.0.0.1:${portCopy}`]]]));
-    await until('the link', () => copy.isUp('b') && other.isUp('a'), 10_000);
+    await until('the link', () => copy.isUp('b') && other.isUp('a'));
     expect(other.transport.copies()).toEqual([]);
   });
 });

@@ -1,4 +1,5 @@
 import type { HeldLock, LockClient } from '@lockd/client';
+import { WAIT_MS } from '@lockd/testkit';
 import { type TestCluster, type TestClusterOptions, testCluster } from 'lockd/testing';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { StallWarning } from '../../src/testing/stall-warning.ts';
@@ -311,7 +312,7 @@ describe('the warning for a test that does not advance time', () => {
     const cluster = await start();
     await wait(cluster);
     // vi.waitFor advances the fake timers.
-    await vi.waitFor(() => expect(warnings).toHaveBeenCalled(), { timeout: 10_000 });
+    await vi.waitFor(() => expect(warnings).toHaveBeenCalled(), { timeout: WAIT_MS });
     const [[message]] = warnings.mock.calls as unknown as [[string]];
     warnings.mockRestore();
     return message;

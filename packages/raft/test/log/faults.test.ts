@@ -246,11 +246,11 @@ describe('a store whose disk loses power at random moments', () => {
 
   test('the randomized power failure test of the log store detects an injected bug: acknowledging writes before syncing', async () => {
     expect(await firstCaught({ acknowledgesBeforeSync: true })).toBeLessThan(50);
-  }, 60_000);
+  });
 
   test('the randomized power failure test of the log store detects an injected bug: keeping the entries after an overwritten one', async () => {
     expect(await firstCaught({ keepsBlocksAbove: true })).toBeLessThan(50);
-  }, 60_000);
+  });
 });
 
 async function firstCaught(bugs: Bugs): Promise<number> {

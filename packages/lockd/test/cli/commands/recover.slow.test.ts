@@ -67,7 +67,7 @@ const recover = (source: string, dataDir: string, ...more: string[]) =>
     ...more.filter((flag) => flag !== '--asking'),
   );
 
-describe('lockd backup and recover (built package)', { timeout: 90_000 }, () => {
+describe('lockd backup and recover (built package)', () => {
   test('lockd backup --inspect prints a summary of a backup file', async () => {
     const { code, stdout } = await lockd('backup', '--inspect', at('backup'), '-o', 'json');
     expect(code).toBe(0);

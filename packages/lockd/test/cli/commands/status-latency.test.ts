@@ -56,7 +56,7 @@ test('lockd status distinguishes a slow disk from a slow network', { tags: 'thor
     await main(['status', '--endpoints', clientUrl, ...flags]);
     return output;
   };
-  const reports = (pattern: RegExp) => until(String(pattern), async () => pattern.test(await status()), 20_000);
+  const reports = (pattern: RegExp) => until(String(pattern), async () => pattern.test(await status()));
 
   disk.ms = 400;
   await reports(/in term \d+\.\nSlow disk: a log write takes \d+ ms on n3\.\n$/);

@@ -37,9 +37,7 @@ test('lockd why suggests the prefixed names of an unused name, as far as the cre
     });
 
   client.schedule('billing/invoices', '0 3 1 1 *', () => {});
-  await expect
-    .poll(async () => (await why('invoices')).stdout, { timeout: 20_000 })
-    .toContain('mean billing/invoices?');
+  await expect.poll(async () => (await why('invoices')).stdout).toContain('mean billing/invoices?');
 
   await client.acquire('report');
   expect((await why('report')).stdout).not.toContain('Did you mean');

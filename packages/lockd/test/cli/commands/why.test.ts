@@ -123,7 +123,7 @@ describe('lockd why and ls on a running cluster', () => {
     await holder.acquire('b');
     const waits = holder.withLock('a', () => holder.acquire('b', { signal: inner.signal }));
     waits.catch(() => {});
-    await expect.poll(async () => (await holder.inspect('b')).waiterCount, { timeout: 20_000 }).toBe(1);
+    await expect.poll(async () => (await holder.inspect('b')).waiterCount).toBe(1);
     expect(await why('a', settings)).toBe(0);
     expect(JSON.parse(printed.splice(0).join(''))).toMatchObject({ name: 'a', names: [{ name: 'a' }, { name: 'b' }] });
     inner.abort();

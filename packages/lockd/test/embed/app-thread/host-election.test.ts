@@ -1,6 +1,7 @@
 import fs, { readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ManualClock } from '@lockd/raft/testing';
+import { WAIT_MS } from '@lockd/testkit';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { HostElection } from '../../../src/embed/app-thread/host-election.ts';
 import { startMarker } from '../../../src/embed/app-thread/start-marker.ts';
@@ -109,7 +110,7 @@ test("stopping a process's attempts to host the embedded node waits for a start 
     return new Promise((resolve) => setImmediate(resolve, 'server'));
   });
   void election.findOrHost(absent());
-  await vi.waitUntil(() => stopped !== undefined, { interval: 0 });
+  await vi.waitUntil(() => stopped !== undefined, { interval: 0, timeout: WAIT_MS });
   await stopped;
   expect(election.resign()).toBe('server');
   clock.stall(1000);

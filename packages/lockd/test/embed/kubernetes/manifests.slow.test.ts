@@ -220,7 +220,7 @@ describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', 
       return (await rightsOf(serviceAccountName)).filter((right) => !common.includes(right));
     };
     // Poll, because the API server's authorizer picks up a new RoleBinding asynchronously.
-    await expect.poll(() => addedRights(namespace), { timeout: 60_000 }).toEqual(['pods [] [] [list watch]']);
+    await expect.poll(() => addedRights(namespace)).toEqual(['pods [] [] [list watch]']);
     expect(await addedRights('default')).toEqual([]);
 
     const { metadata } = await createPod(namespace, current(EMBEDDED));

@@ -43,7 +43,7 @@ describe.each(['own', 'caller'] as const)(
         await lock.release();
       }
       const roles = async () => (await Promise.all(nodes.map((node) => node.status()))).map(({ role }) => role).sort();
-      await expect.poll(roles, { timeout: 20_000 }).toEqual(['follower', 'follower', 'leader']);
+      await expect.poll(roles).toEqual(['follower', 'follower', 'leader']);
     });
 
     test('a client on localTransport() keeps its locks when its node stops, and fails over to the other nodes', async () => {

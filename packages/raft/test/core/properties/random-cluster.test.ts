@@ -1,3 +1,4 @@
+import { HANG_MS } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
 import { RandomCluster, type RandomClusterOptions } from './random-cluster.ts';
 
@@ -29,7 +30,7 @@ function runSeeds(
 
 describe('a cluster under random faults', () => {
   test('a cluster under random faults keeps Raft’s safety properties, and recovers when the faults end', {
-    timeout: 60_000 + SEEDS * 2_000,
+    timeout: HANG_MS + SEEDS * 2_000,
   }, () => {
     const total = runSeeds(SEEDS, {}, 8_000);
     expect(total.committed).toBeGreaterThan(SEEDS * 20);
@@ -38,7 +39,7 @@ describe('a cluster under random faults', () => {
 
   test('a cluster under random faults keeps Raft’s safety properties during membership changes', {
     tags: 'thorough',
-    timeout: 60_000 + SEEDS * 2_000,
+    timeout: HANG_MS + SEEDS * 2_000,
   }, () => {
     const total = runSeeds(SEEDS, { changesMembers: true }, 8_000);
     expect(total.committed).toBeGreaterThan(SEEDS * 20);

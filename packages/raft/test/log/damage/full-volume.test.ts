@@ -81,5 +81,5 @@ describe('a full volume', () => {
       await storage.close();
       rmSync(directory, { recursive: true });
     }
-  }, 60_000);
+  });
 });

@@ -167,7 +167,6 @@ describe('a power failure during a write', () => {
       // Open it again, because the first open rewrote LevelDB's files.
       expect(await open(path.join(root, 'copy'))).toBe('whole');
     },
-    60_000,
   );
 
   test.each(forms.slice(0, 5))(
@@ -180,7 +179,6 @@ describe('a power failure during a write', () => {
           /acknowledged|has sent to other nodes|missing/,
         );
     },
-    60_000,
   );
 
   test.each(forms.slice(0, 5))(
@@ -199,7 +197,6 @@ describe('a power failure during a write', () => {
           `from ${from}`,
         ).toBe('whole');
     },
-    60_000,
   );
 });
 
@@ -220,7 +217,7 @@ test('recovery survives a torn write to the file that records the last synced en
       }
     }
   }
-}, 60_000);
+});
 
 test('recovery ignores half-written temporary and table files left by a power failure', async () => {
   const half = Buffer.alloc(5000, 'half of a file');

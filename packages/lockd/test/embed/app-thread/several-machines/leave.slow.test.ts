@@ -34,7 +34,7 @@ async function embed(number: number, more: Partial<EmbedOptions> = {}): Promise<
 
 async function joined(number: number): Promise<EmbeddedClient> {
   const client = await embed(number);
-  await until('the instance to join', async () => (await client.cluster.status()).state === 'ready', 60_000);
+  await until('the instance to join', async () => (await client.cluster.status()).state === 'ready');
   return client;
 }
 
@@ -132,7 +132,7 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     await leaver.call('leave');
     expect((await other.status()).members).toEqual(members);
     stayer.child.kill('SIGKILL');
-    await until('the handover', async () => (await roles(other)).join() === 'voter 1', 60_000);
+    await until('the handover', async () => (await roles(other)).join() === 'voter 1');
     expect(await leaver.call('cycle', 'name')).toBeGreaterThan(0);
   });
 
