@@ -3,7 +3,7 @@ import type { TurnSchedule } from '@lockd/raft/node';
 import { encodeCommand } from '../lock-table/commands/command.ts';
 import { type Command, defaultOptions, OP, OPTION, shortestOptions } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import { CRASHED_KEY, LIFE_KEY, valueIn } from '../lock-table/state/identity.ts';
+import { CRASHED_KEY, valueIn } from '../lock-table/state/identity.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
 import type { Session } from '../lock-table/state/session.ts';
 import type { Clock } from '../support/clock.ts';
@@ -11,15 +11,7 @@ import { EarliestTimer } from '../support/earliest-timer.ts';
 import { type Proposer, proposeEncoded } from '../support/proposer.ts';
 import type { LeaseManager } from './lease-manager.ts';
 
-/** A *life* is the text by which a client with `onCrash: 'release'` lets the node check for its process. */
-export interface CrashProbe {
-  /** Resolves to true only on proof that the process has ended. Never rejects. */
-  hasEnded(life: string): Promise<boolean>;
-  /** Removes what ended processes have left behind, except for the lives of current sessions. Never rejects. */
-  sweep(currentLives: () => readonly string[]): Promise<void>;
-}
-
-/** What an instance has found in its data directory. `ended` is proved, but only to the leader of `term`. */
+/** What a probe has found in a data directory. `ended` is proved, but only to the leader of `term`. */
 export interface CrashReport {
   readonly suspected: readonly string[];
   readonly ended: readonly string[];
@@ -34,8 +26,6 @@ export interface CrashAnswer {
 }
 
 export interface CrashWatchDependencies {
-  /** Undefined on several machines, where the instances probe, and call `onReport`. */
-  readonly probe: CrashProbe | undefined;
   readonly clock: Clock;
   readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly driver: Proposer;
@@ -45,21 +35,24 @@ export interface CrashWatchDependencies {
   readonly isConnected: (session: number) => boolean;
 }
 
-/** The kernel may close a killed process's connection just before its life socket. */
 const FIRST_PAUSE_MS = 5;
 const MAX_PAUSE_MS = 500;
-const MAX_START_DELAY_MS = 250;
-/** A session can end just before its process, so each sweep is repeated after this time. */
-const SECOND_SWEEP_MS = 1000;
 
-/** A session with a life, whose client has no connection to this node. */
-interface Suspect {
-  readonly life: string;
-  readonly attachment: number;
-  /** Infinite while a probe runs. */
+/** When a step is repeated, and the pause before that. */
+export interface Retry {
   dueMs: number;
   pauseMs: number;
-  verdict: 'none' | 'unproved' | 'ended';
+}
+
+/** Doubles the pause, and returns the new due time. */
+export function backOff(retry: Retry, nowMs: number): number {
+  retry.pauseMs = Math.min(2 * retry.pauseMs || FIRST_PAUSE_MS, MAX_PAUSE_MS);
+  retry.dueMs = nowMs + retry.pauseMs;
+  return retry.dueMs;
+}
+
+/** The progress in expiring the session of an ended process. */
+interface Expiry extends Retry {
   /** Set once they are proposed. */
   delays?: readonly TickDelay[];
 }
@@ -71,34 +64,22 @@ interface TickDelay {
 
 /**
  * Implements `onCrash: 'release'` on the leader: expires a session as soon as its process is proved to have ended. Any
- * doubt or failure leaves the session to its TTL.
+ * doubt or failure leaves the session to its TTL. Every proof arrives through `onReport`: from the `CrashProber` of a
+ * single node, or from the `CrashWitness` of an instance.
  */
 export class CrashWatch {
   readonly #dependencies: CrashWatchDependencies;
-  readonly #suspects = new Map<Session, Suspect>();
+  readonly #expiries = new Map<Session, Expiry>();
   readonly #timer: EarliestTimer;
   /** Each attempt to delay a tick renews its session, so a repeated report must not cause another. */
   #reported = new WeakSet<Session>();
   #term: number | undefined;
-  #delayUntilMs: number | undefined;
   /** No step is proposed until the table has applied this entry. */
   #awaitedIndex = 0;
-  #sweepsMs: number[] = [];
-  #isSweeping = false;
 
   constructor(dependencies: CrashWatchDependencies) {
     this.#dependencies = dependencies;
     this.#timer = new EarliestTimer(dependencies.clock, () => dependencies.turns.wake());
-  }
-
-  /** Whether commands must wait for a new host's first probes, so that a script's first `tryAcquire` succeeds. */
-  get isDelaying(): boolean {
-    return this.#delayUntilMs !== undefined;
-  }
-
-  sessionDetached(id: number): void {
-    const session = this.#dependencies.table.sessionOf(id);
-    if (session !== undefined && this.#dependencies.probe !== undefined) this.#suspect(session);
   }
 
   /** Expires the sessions of the ended lives. Returns undefined unless this node leads. */
@@ -107,7 +88,7 @@ export class CrashWatch {
     const { isReady, term, lastIndex } = driver.status();
     if (!isReady) return undefined;
     const nowMs = clock.nowMs();
-    if (term !== this.#term) this.#takeOver(term, nowMs);
+    this.#enter(term);
     const ended = new Set(report.term === term ? report.ended : []);
     const [lives, connected]: [string[], string[]] = [[], []];
     for (const life of new Set(report.suspected)) {
@@ -118,7 +99,8 @@ export class CrashWatch {
       else if (ended.has(life))
         for (const session of sessions.filter((each) => !this.#reported.has(each))) {
           this.#reported.add(session);
-          this.#suspect(session, nowMs, 'ended');
+          this.#expiries.set(session, { dueMs: nowMs, pauseMs: 0 });
+          this.#timer.set(nowMs);
           // The process may have started a tick whose grant this node has not applied yet.
           this.#awaitedIndex = lastIndex;
         }
@@ -126,96 +108,49 @@ export class CrashWatch {
     return { lives, connected, term };
   }
 
-  sessionEnded(id: number): void {
-    const session = this.#dependencies.table.sessionOf(id);
-    if (session === undefined || lifeOf(session) === undefined || this.#dependencies.probe === undefined) return;
-    const nowMs = this.#dependencies.clock.nowMs();
-    this.#sweepsMs = [nowMs, nowMs + SECOND_SWEEP_MS];
-    this.#timer.set(nowMs);
-  }
-
   /** Call it before the clients' commands are proposed, and only after `Downtime` has caught up. */
   beginTurn(): void {
-    const { driver, clock, probe } = this.#dependencies;
-    if (probe === undefined && this.#suspects.size === 0) return;
+    if (this.#expiries.size === 0) return;
+    const { driver, clock, table } = this.#dependencies;
     const { isReady, term } = driver.status();
-    if (!isReady && term !== this.#term) this.#forget();
-    if (!isReady || (term === this.#term && this.#suspects.size === 0 && this.#sweepsMs.length === 0)) return;
+    this.#enter(term);
+    if (!isReady) return;
     const nowMs = clock.nowMs();
-    if (term !== this.#term) this.#takeOver(term, nowMs);
-    const isApplied = this.#dependencies.table.index >= this.#awaitedIndex;
-    let isDecided = true;
-    for (const [session, suspect] of this.#suspects) {
-      const hasReturned = suspect.verdict !== 'ended' && session.attachment !== suspect.attachment;
-      if (session.isDead || hasReturned) this.#suspects.delete(session);
-      else if (nowMs < suspect.dueMs) this.#wakeAt(suspect.dueMs);
-      else if (suspect.verdict !== 'ended') this.#probe(suspect);
+    const isApplied = table.index >= this.#awaitedIndex;
+    for (const [session, expiry] of this.#expiries) {
+      if (session.isDead) this.#expiries.delete(session);
+      else if (nowMs < expiry.dueMs) this.#timer.set(expiry.dueMs);
       else {
-        if (isApplied) this.#expire(session, suspect, term, nowMs);
-        this.#retryLater(suspect);
+        if (isApplied) this.#expire(session, expiry, term, nowMs);
+        this.#timer.set(backOff(expiry, clock.nowMs()));
       }
-      isDecided &&= suspect.verdict === 'unproved' || !this.#suspects.has(session);
     }
-    if (isDecided || nowMs >= (this.#delayUntilMs ?? nowMs)) this.#delayUntilMs = undefined;
-    this.#wakeAt(this.#delayUntilMs);
-    this.#sweep(nowMs);
   }
 
   stop(): void {
     this.#timer.stop();
   }
 
-  #takeOver(term: number, nowMs: number): void {
-    this.#forget();
+  /** A proof counts only in the term of its report. */
+  #enter(term: number): void {
+    if (term === this.#term) return;
     this.#term = term;
-    if (this.#dependencies.probe === undefined) return;
-    for (const session of this.#sessions()) this.#suspect(session, nowMs);
-    this.#delayUntilMs = nowMs + MAX_START_DELAY_MS;
-    this.#sweepsMs = [nowMs];
-  }
-
-  #forget(): void {
-    this.#term = undefined;
     this.#awaitedIndex = 0;
-    this.#suspects.clear();
+    this.#expiries.clear();
     this.#reported = new WeakSet();
   }
 
-  #suspect(session: Session, dueMs = this.#dependencies.clock.nowMs(), verdict: Suspect['verdict'] = 'none'): void {
-    const life = lifeOf(session);
-    if (life === undefined || this.#suspects.get(session)?.verdict === 'ended') return;
-    this.#suspects.set(session, { life, attachment: session.attachment, dueMs, pauseMs: 0, verdict });
-    this.#timer.set(dueMs);
-  }
-
-  #probe(suspect: Suspect): void {
-    const { probe, clock, turns } = this.#dependencies;
-    suspect.dueMs = Number.POSITIVE_INFINITY;
-    void probe?.hasEnded(suspect.life).then((hasEnded) => {
-      suspect.verdict = hasEnded ? 'ended' : 'unproved';
-      if (hasEnded) [suspect.dueMs, suspect.pauseMs] = [clock.nowMs(), 0];
-      else this.#retryLater(suspect);
-      turns.wake();
-    });
-  }
-
-  #retryLater(suspect: Suspect): void {
-    suspect.pauseMs = Math.min(2 * suspect.pauseMs || FIRST_PAUSE_MS, MAX_PAUSE_MS);
-    suspect.dueMs = this.#dependencies.clock.nowMs() + suspect.pauseMs;
-    this.#timer.set(suspect.dueMs);
-  }
-
   /** Proposes the next step: the delay of the session's ticks if it has any, and then its expiry. */
-  #expire(session: Session, suspect: Suspect, term: number, nowMs: number): void {
+  #expire(session: Session, expiry: Expiry, term: number, nowMs: number): void {
     const { leases } = this.#dependencies;
     const ticks = [...session.requests.values()].filter(holdsSchedule);
-    if (suspect.delays === undefined && ticks.length > 0) {
+    if (expiry.delays === undefined && ticks.length > 0) {
       const restMs = (leases.expiryOf(session.id) ?? nowMs + withGrace(session.ttlMs)) - nowMs;
       const delays = ticks.map((tick) => ({ tick, delayMs: Math.max(1, Math.ceil(restMs)) + lockDelayOf(tick) }));
-      if (this.#propose(delayCommands(session, delays))) suspect.delays = delays;
-    } else if (suspect.delays?.some(({ tick, delayMs }) => ticks.includes(tick) && lockDelayOf(tick) < delayMs)) {
+      if (this.#propose(delayCommands(session, delays))) expiry.delays = delays;
+    } else if (expiry.delays?.some(({ tick, delayMs }) => ticks.includes(tick) && lockDelayOf(tick) < delayMs)) {
       // The table has refused a delay, at one of its limits.
-      this.#suspects.delete(session);
+      this.#expiries.delete(session);
     } else this.#propose(expiryCommands(session, term));
   }
 
@@ -224,33 +159,6 @@ export class CrashWatch {
     if (result.type === 'accepted') this.#awaitedIndex = result.firstIndex + commands.length - 1;
     return result.type === 'accepted';
   }
-
-  #sweep(nowMs: number): void {
-    const [dueMs = Number.POSITIVE_INFINITY] = this.#sweepsMs;
-    if (nowMs < dueMs) this.#wakeAt(dueMs);
-    if (nowMs < dueMs || this.#isSweeping) return;
-    this.#sweepsMs.shift();
-    this.#isSweeping = true;
-    const lives = (): string[] => this.#sessions().flatMap((session) => lifeOf(session) ?? []);
-    void this.#dependencies.probe?.sweep(lives).then(() => {
-      this.#isSweeping = false;
-      this.#wakeAt(this.#sweepsMs[0]);
-    });
-  }
-
-  #wakeAt(dueMs = Number.POSITIVE_INFINITY): void {
-    if (Number.isFinite(dueMs)) this.#timer.set(dueMs);
-  }
-
-  #sessions(): Session[] {
-    const { table } = this.#dependencies;
-    const all = Array.from({ [Symbol.iterator]: () => table.sessions() });
-    return all.flatMap(({ id, isDead }) => (isDead ? [] : (table.sessionOf(id) ?? [])));
-  }
-}
-
-function lifeOf({ identity }: Session): string | undefined {
-  return valueIn(identity, LIFE_KEY);
 }
 
 function lockDelayOf({ extra }: LockRequest): number {

@@ -11,7 +11,7 @@ import { checkConfiguration, type NodeConfiguration } from '../config/settings.t
 import { HistoryFiles } from '../diagnostics/history-files.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
 import { ListenError, type Listener } from '../gateway/listener.ts';
-import type { CrashProbe } from '../leases/crash-watch.ts';
+import type { CrashProbe } from '../leases/crash-prober.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { dialPeer } from '../peers/dial.ts';
 import { AccessFile } from '../security/access-file.ts';

@@ -307,6 +307,7 @@ export class NodeService {
     // leader, it must forward them to the next leader, which may not be elected yet.
     await this.#until(() => requests.route.waitingBytes === 0 && isDone(), DRAIN_MS);
     leaseDriver.stop();
+    this.#parts.crashProber?.stop();
     this.#parts.crashWatch?.stop();
     try {
       await driver.stop();

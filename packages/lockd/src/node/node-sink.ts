@@ -1,7 +1,7 @@
 import type { EndReason, ErrorCode, ErrorDetail, ForcedBy, GrantDetail } from '@lockd/client/protocol';
 import type { Activity } from '../diagnostics/activity.ts';
 import { isKeyExpiry } from '../diagnostics/redis-traffic.ts';
-import type { CrashWatch } from '../leases/crash-watch.ts';
+import type { CrashProber } from '../leases/crash-prober.ts';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import { KEYED_HANDLE } from '../lock-table/state/keyed-lock.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
@@ -24,7 +24,7 @@ export class NodeSink implements TableSink, StateMachineEvents {
   keyed: KeyedRequests | undefined;
   timings: LockTimings | undefined;
   activity: Activity | undefined;
-  crashWatch: CrashWatch | undefined;
+  crashProber: CrashProber | undefined;
   /** Time at which the current batch of entries is applied. Deadlines that these entries start count from it. */
   nowMs = 0;
   /** Number of locks that their holder lost without releasing them. */
@@ -113,7 +113,7 @@ export class NodeSink implements TableSink, StateMachineEvents {
 
   sessionDetached(session: number): void {
     this.sessions?.sessionDetached(session);
-    this.crashWatch?.sessionDetached(session);
+    this.crashProber?.sessionDetached(session);
   }
 
   sessionHeard(session: number): void {
@@ -126,7 +126,7 @@ export class NodeSink implements TableSink, StateMachineEvents {
 
   sessionEnded(session: number, reason: string): void {
     this.#leases.sessionEnded(session);
-    this.crashWatch?.sessionEnded(session);
+    this.crashProber?.sessionEnded(session);
     this.sessions?.sessionEnded(session, reason);
   }
 

@@ -18,6 +18,7 @@ export function turn(node: NodeParts): void {
   // Propose the clients' commands first, then the expiries of leases. After a restart, a single-node cluster skips both
   // until it has expired the leases that ran out while it was down.
   if (downtime === undefined || downtime.beginTurn()) {
+    node.crashProber?.beginTurn();
     node.crashWatch?.beginTurn();
     requests.propose();
     leaseDriver.proposeExpiries();

@@ -12,7 +12,7 @@ import { chmodSync, chownSync, constants, lstatSync, mkdirSync, readdirSync, sta
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import type { CrashProbe } from '../leases/crash-watch.ts';
+import type { CrashProbe } from '../leases/crash-prober.ts';
 import { realClock } from '../support/clock.ts';
 import { ownerOf } from './directory-owner.ts';
 import { dial, shortPath, WRITABLE_BY_ALL } from './directory-socket.ts';

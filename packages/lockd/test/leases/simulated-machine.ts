@@ -3,7 +3,7 @@ import { SUBPROTOCOL_JSON } from '@lockd/client/protocol';
 import { LogStore } from '@lockd/raft/node';
 import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess, World } from '@lockd/raft/testing';
 import type { HistoryStore } from '../../src/diagnostics/history-lines.ts';
-import type { CrashProbe } from '../../src/leases/crash-watch.ts';
+import type { CrashProbe } from '../../src/leases/crash-prober.ts';
 import type { Machine } from '../../src/leases/serving-record.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
