@@ -3,23 +3,29 @@
 import { register } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 
-const MODULES = ['/lockd/dist/node/turn.js', '/lockd/dist/requests/requests.js', '/raft/dist/node/turn-loop.js'];
-/**
- * Matches `part.hasWork` and `part.hasWork(arguments)` in the condition of an `if` or a `while`. Elsewhere it decides
- * whether an idle node takes a turn at all, which does change the trace.
- */
-const CONDITION = /(?<=\b(?:if|while) \(.*)[\w.#]+\.hasWork\b(?:\([^()]*\))?/g;
+/** The functions that run a turn. Elsewhere, `hasWork` decides whether a node takes a turn, which changes the trace. */
+const FUNCTIONS = {
+  '/lockd/dist/node/turn.js': ['export function turn'],
+  '/lockd/dist/requests/requests.js': ['propose'],
+  '/raft/dist/node/turn-loop.js': ['#runNode', '#carryOut'],
+};
+const HAS_WORK = /[\w.#]+\.hasWork\b(?:\([^()]*\))?/g;
 
 // Node loads this file again in its thread for module hooks.
 if (isMainThread) register(import.meta.url);
 
 export async function load(url, context, nextLoad) {
   const loaded = await nextLoad(url, context);
-  const module = MODULES.find((path) => url.endsWith(path));
+  const module = Object.keys(FUNCTIONS).find((path) => url.endsWith(path));
   if (module === undefined) return loaded;
-  const original = Buffer.from(loaded.source).toString();
-  const source = original.replace(CONDITION, 'true');
-  if (source === original) return loaded;
-  // The test expects this log line, so it fails if a module is moved or `hasWork` is renamed.
+  const source = FUNCTIONS[module].reduce(withoutSkips, Buffer.from(loaded.source).toString());
+  // The test expects this log line, so it fails if a module is moved.
   return { ...loaded, source: `console.log('no part is skipped in ${module}');${source}` };
+}
+
+function withoutSkips(source, name) {
+  const definition = new RegExp(`^( *)${name}\\(.*?^\\1}`, 'ms');
+  const changed = source.replace(definition, (body) => body.replace(HAS_WORK, 'true'));
+  if (changed === source) throw new Error(`${name} does not exist, or does not read hasWork`);
+  return changed;
 }
