@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Backup } from '../../../src/embed/discovery/restore.ts';
+import { type Backup, piecesOf } from '../../../src/embed/discovery/restore.ts';
 import { including } from '../helpers.ts';
 import { report } from '../kubernetes/examples.ts';
 import { Fleet, type Instance } from '../worker-thread/member/fleet.ts';
@@ -94,6 +94,21 @@ describe('lockd init --from', () => {
     };
     await fleet.start('d', {}, { platform });
     await expect(fleet.init(NOW, undefined, backup)).rejects.toThrow('a backup cannot be restored');
+  });
+
+  test('a repeated restore does not continue the upload of an interrupted one', async () => {
+    const { fleet, cluster, backup } = await backedUp();
+    const instance = await fleet.start('d');
+    const interrupted = fleet.control('d');
+    await fleet.finish(interrupted.request('reserve', {}));
+    const [piece = ''] = piecesOf(backup);
+    expect(await fleet.finish(interrupted.request('upload', { content: piece.slice(0, 24) }))).toMatchObject({
+      ok: true,
+    });
+    interrupted.close();
+    await fleet.time.pass(100);
+    await fleet.init(NOW, undefined, backup);
+    expect(clusterOf(instance)?.replaces).toBe(cluster?.id);
   });
 
   test('an upload that is incomplete, or from another connection, creates nothing', async () => {

@@ -9,7 +9,7 @@ import { TABLE_LIMITS, type TableLimits } from '../../../src/lock-table/state/li
 import { SILENT_SINK } from '../../../src/lock-table/state/state.ts';
 import { LeaderBooks } from '../leader-books.ts';
 import { keyedScript, type Step, script } from '../scripts.ts';
-import { restored, tableAt } from '../table-fixture.ts';
+import { chunksOf, restored, TableFixture, tableAt } from '../table-fixture.ts';
 
 // The property tests run thousands of cases, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
@@ -345,4 +345,14 @@ describe('snapshots', () => {
     expect(reader.next()).toBeUndefined();
     expect(restored(snapshotDuring(table, [], 0, 0, 7), TABLE_LIMITS).stateHash()).toBe(table.stateHash());
   });
+});
+
+test("a restored table does not let a renewal's acknowledgement overtake the session's last notice", () => {
+  const fixture = new TableFixture();
+  const holder = fixture.open('holder');
+  holder.acquire('job');
+  fixture.open('thief').acquire('job', 0, { steal: true });
+  const copy = restored(chunksOf(fixture.table.beginSnapshot()));
+  expect(fixture.table.noticeIndexOf(holder.id)).toBe(fixture.index);
+  expect(copy.noticeIndexOf(holder.id)).toBe(fixture.index);
 });
