@@ -46,6 +46,8 @@ export interface Condition {
   readonly message: string;
   /** Set if the condition concerns only this credential of the access file. */
   readonly credential?: string | undefined;
+  /** Distinguishes the problems that share the code `membership`. Absent before 0.10.0. */
+  readonly subject?: string | undefined;
 }
 
 /** The cluster-wide resource usage of one credential from the access file, which lists credentials and their rights. */

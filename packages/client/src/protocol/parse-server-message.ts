@@ -149,14 +149,21 @@ function parseWelcome(value: unknown): Welcome {
     attaching: bool(welcome['attaching'], 'welcome.attaching'),
     leaseGrace: !isAbsent(welcome['leaseGrace']) && bool(welcome['leaseGrace'], 'welcome.leaseGrace'),
     succession: succession(welcome['succession']),
-    ...(isAbsent(welcome['nextFamily'])
-      ? undefined
-      : { nextFamily: text(welcome['nextFamily'], 'welcome.nextFamily', MAX_TEXT_LENGTH) }),
+    ...(isAbsent(welcome['nextFamily']) ? undefined : platform(welcome['nextFamily'], welcome['isInPod'])),
     limits: {
       maxFrameBytes: limit(limits['maxFrameBytes'], LIMITS.maxFrameBytes),
       maxNameBytes: limit(limits['maxNameBytes'], LIMITS.maxNameBytes),
       window: limit(limits['window'], LIMITS.window),
     },
+  };
+}
+
+function platform(family: unknown, isInPod: unknown): Pick<Welcome, 'nextFamily' | 'isInPod'> {
+  const nextFamily = text(family, 'welcome.nextFamily', MAX_TEXT_LENGTH);
+  // Nodes before 0.10.0 do not send `isInPod`.
+  return {
+    nextFamily,
+    isInPod: isAbsent(isInPod) ? nextFamily.startsWith('kubernetes-') : bool(isInPod, 'welcome.isInPod'),
   };
 }
 

@@ -8,6 +8,18 @@ export function condition(code: ConditionCode, message: string, credential = '')
   return { code, effect: CONDITION_EFFECTS[code], message, ...(credential !== '' && { credential }) };
 }
 
+export function membershipCondition(subject: string, message: string): Condition {
+  return { ...condition('membership', message), subject };
+}
+
+/** A warning, with an ID that outlasts changes of its figures, its advice and the nodes that report it. */
+export type Risk = NonNullable<NodeStatus['risks']>[number];
+
+export function riskOf({ code, credential = '', subject, message }: Condition): Risk {
+  // Before 0.10.0, only their messages distinguish the conditions with the code `membership`.
+  return { id: `${code} ${subject ?? (code === 'membership' ? message : credential)}`, message };
+}
+
 /** The health problems that one node reports. Versions before 0.4.0 omit `conditions`, which is not an error. */
 export interface NodeConditions {
   readonly name: string;
@@ -53,4 +65,14 @@ export function instanceWarnings(status: NodeStatus | null, reason?: string): st
       !['not-serving', 'no-leader', 'connectivity'].includes(code) && message !== reason && !warnings.includes(message),
   );
   return [...warnings, ...lasting.map(conditionText)];
+}
+
+/** Returns the risks behind `instanceWarnings`, which shows a condition with or without its nodes. */
+export function risksIn(status: NodeStatus | null): Risk[] {
+  if (status === null) return [];
+  const bothForms = (each: SharedCondition): Risk[] => [
+    riskOf(each),
+    { ...riskOf(each), message: conditionText(each) },
+  ];
+  return [...(status.risks ?? []), ...sharedConditions(reportsIn(status)).flatMap(bothForms)];
 }

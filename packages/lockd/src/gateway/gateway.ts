@@ -42,6 +42,7 @@ export interface GatewayDependencies extends AuthenticatorDependencies {
   readonly self: NodeId;
   /** Sent to clients in the `welcome` message. See `Welcome.nextFamily`. */
   readonly nextFamily?: string | undefined;
+  readonly isInPod?: boolean | undefined;
   readonly table: Pick<LockTable, 'index' | 'level'>;
   readonly turns: Pick<TurnSchedule, 'wake' | 'wakeToSend'>;
   readonly driver: Pick<OpenDriver, 'status' | 'condition' | 'clusterId' | 'succession'>;
@@ -294,7 +295,7 @@ export class Gateway {
     const isLeader = leader?.name === self;
     const isAttaching = hello.onlyLeader !== true || isLeader || leader === null;
     const succession = driver.succession();
-    const { nextFamily } = this.#dependencies;
+    const { nextFamily, isInPod = false } = this.#dependencies;
     const welcome: Welcome = {
       version: PROTOCOL_VERSION,
       clusterId: clusterId ?? '',
@@ -310,7 +311,7 @@ export class Gateway {
       attaching: isAttaching,
       leaseGrace: cluster.hasLeaseGrace(),
       ...(succession === undefined ? undefined : { succession }),
-      ...(nextFamily === undefined ? undefined : { nextFamily }),
+      ...(nextFamily === undefined ? undefined : { nextFamily, isInPod }),
       limits: { maxFrameBytes: LIMITS.maxFrameBytes, maxNameBytes: LIMITS.maxNameBytes, window: LIMITS.window },
       ...(connection.caller.credential && { credential: connection.caller.credential.info }),
     };

@@ -55,6 +55,6 @@ function isPollCounts(value: unknown): value is PollCounts {
 }
 
 function isCondition(value: unknown): value is Condition {
-  const { code, effect, message, credential = '' } = (value ?? {}) as Record<string, unknown>;
-  return [code, effect, message, credential].every((text) => typeof text === 'string');
+  const { code, effect, message, credential = '', subject = '' } = (value ?? {}) as Record<string, unknown>;
+  return [code, effect, message, credential, subject].every((text) => typeof text === 'string');
 }

@@ -185,7 +185,7 @@ describe('embedded instances, with A as the leader', () => {
   ])(
     'the leader warns if one more failure would stop an embedded cluster (members %s, voters in capitals; warnings: %j)',
     (text, expected) => {
-      expect(voterWarnings(members(text), nodeId('A')).map((warning) => warning.split(',')[0])).toEqual(expected);
+      expect(voterWarnings(members(text), nodeId('A')).map(({ message }) => message.split(',')[0])).toEqual(expected);
     },
   );
 
@@ -194,7 +194,9 @@ describe('embedded instances, with A as the leader', () => {
     ['A@1 B@2 C@1', 'If another node has room for a pod, run `delete C`'],
     ['A@1:quiet B@2 C@2', 'Run instances on three or more machines'],
   ])('two voters on one node get a pod to delete only while all voters are well (members %s)', (text, advice) => {
-    const warnings = voterWarnings(members(text), nodeId('A'), (name) => (name === 'A' ? undefined : `delete ${name}`));
+    const warnings = voterWarnings(members(text), nodeId('A'), (name) =>
+      name === 'A' ? undefined : `delete ${name}`,
+    ).map(({ message }) => message);
     expect(warnings.map((warning) => warning.split('. ')[1])).toEqual([advice]);
   });
 

@@ -72,22 +72,28 @@ describe('the record that a schedule exists', () => {
   });
 });
 
-test('in a Kubernetes cluster that is younger than the latest tick, the first instance warns and runs nothing', async () => {
-  const { cluster, connect, starts, errors, schedule, warnings, jumpTo } = await setUp();
-  const ofPods = { nextFamily: 'pods', succession: { family: 'pods', firstIndex: 1000 * at('01T03:05') } };
-  const send = Reflect.get(Connection.prototype, 'send');
-  vi.spyOn(Connection.prototype, 'send').mockImplementation(function (this: Connection, message) {
-    send.call(this, message[0] === 'welcome' ? ['welcome', { ...message[1], ...ofPods }] : message);
-  });
-  await jumpTo('01T03:10');
-  for (const client of [await connect(), await connect()]) schedule(client, DAILY);
-  await cluster.advance(100);
-  expect([starts, errors, warnings()]).toEqual([
-    [],
-    [],
-    [expect.stringMatching(/^LOCKD_SCHEDULE_NEW_CLUSTER .*T03:00/)],
-  ]);
-});
+test.each([
+  ['this version', { nextFamily: 'pods', isInPod: true }],
+  ['0.9.0', { nextFamily: 'kubernetes-0f' }],
+])(
+  'in a Kubernetes cluster of %s that is younger than the latest tick, the first instance warns and runs nothing',
+  async (_, platform) => {
+    const { cluster, connect, starts, errors, schedule, warnings, jumpTo } = await setUp();
+    const ofPods = { ...platform, succession: { family: 'pods', firstIndex: 1000 * at('01T03:05') } };
+    const send = Reflect.get(Connection.prototype, 'send');
+    vi.spyOn(Connection.prototype, 'send').mockImplementation(function (this: Connection, message) {
+      send.call(this, message[0] === 'welcome' ? ['welcome', { ...message[1], ...ofPods }] : message);
+    });
+    await jumpTo('01T03:10');
+    for (const client of [await connect(), await connect()]) schedule(client, DAILY);
+    await cluster.advance(100);
+    expect([starts, errors, warnings()]).toEqual([
+      [],
+      [],
+      [expect.stringMatching(/^LOCKD_SCHEDULE_NEW_CLUSTER .*T03:00/)],
+    ]);
+  },
+);
 
 describe('gaps', () => {
   test.each([

@@ -286,17 +286,19 @@ describe('an instance that starts a job for noon', () => {
   });
 
   test.each([
-    ['12:30', '12:10', 'pods', undefined, true],
-    ['12:30', '11:50', 'pods', undefined, false],
-    ['13:30', '12:10', 'pods', undefined, false],
+    ['12:30', '12:10', true, undefined, true],
+    ['12:30', '11:50', true, undefined, false],
+    ['13:30', '12:10', true, undefined, false],
     ['12:30', '12:10', undefined, undefined, false],
-    ['12:30', '12:10', 'list-0f', undefined, false],
-    ['12:30', '12:10', 'pods', 8, false],
+    ['12:30', '12:10', false, undefined, false],
+    ['12:30', '12:10', true, 8, false],
   ])(
-    'at %s, in a cluster from %s (family %s, note %s), may have lost a tick: %s',
-    (now, created, nextFamily, days, is) => {
+    'at %s, in a cluster from %s (in a pod: %s, note %s), may have lost a tick: %s',
+    (now, created, isInPod, days, is) => {
       const succession = { family: 'pods', firstIndex: 1000 * at(`03-26T${created}`) };
-      expect(mayHaveLostTick(situationAt(now, days), { succession, ...(nextFamily && { nextFamily }) })).toBe(is);
+      expect(mayHaveLostTick(situationAt(now, days), { succession, ...(isInPod !== undefined && { isInPod }) })).toBe(
+        is,
+      );
     },
   );
 });

@@ -1,10 +1,10 @@
 import type { LockClient, NodeStatus } from '@lockd/client';
 import { wasWarnedOf } from '@lockd/client/internal';
 import { warn } from '@lockd/client/protocol';
-import { reportsIn, sharedConditions } from '../../explain/conditions.ts';
+import { risksIn } from '../../explain/conditions.ts';
 import type { Clock } from '../../support/clock.ts';
 import { SHUTTING_DOWN } from '../discovery/protocol.ts';
-import { type Instance, type InstanceStatus, NO_SESSION } from './shared-instance.ts';
+import { type Instance, type InstanceStatus, NO_SESSION, type StatusWithRisks } from './shared-instance.ts';
 
 /** A process that is not ready for this long warns. A normal failover or election is much shorter. */
 const NOT_READY_MS = 10_000;
@@ -16,7 +16,7 @@ const RISK_MS = RISK_MINUTES * 60_000;
 /** A risk that is absent for less than this has not ended: a new leader takes time to notice it. */
 const RISK_GAP_MS = 90_000;
 
-interface Risk {
+interface SeenRisk {
   readonly sinceMs: number;
   seenMs: number;
   isEmitted: boolean;
@@ -30,7 +30,7 @@ export interface WatchParts {
 type Watched = Pick<Instance, 'status'>;
 
 /** By instance, so that several clients of a process warn once. */
-const risksByInstance = new WeakMap<Watched, Map<string, Risk>>();
+const risksByInstance = new WeakMap<Watched, Map<string, SeenRisk>>();
 
 /**
  * Turns the lasting problems in `cluster.status()` into process warnings. The warning about a missing first session
@@ -40,7 +40,7 @@ export class StatusWatch {
   readonly #client: LockClient;
   readonly #instance: Watched;
   readonly #parts: WatchParts;
-  readonly #risks: Map<string, Risk>;
+  readonly #risks: Map<string, SeenRisk>;
   /** Set from the start of a problem until the client has recovered, so that the warning is not repeated. */
   #cancelWarning: (() => void) | undefined;
   /** Undefined unless the status is being polled. */
@@ -115,11 +115,13 @@ export class StatusWatch {
       );
   }
 
-  #noteRisks({ warnings, node }: InstanceStatus): void {
+  #noteRisks({ warnings, risks = [], node }: StatusWithRisks): void {
     const { clock } = this.#parts;
     const nowMs = clock.nowMs();
+    const ids = new Map([...risks, ...risksIn(node)].map(({ id, message }) => [message, id]));
     for (const warning of warnings) {
-      const subject = subjectOf(warning, node);
+      // A warning that never changes needs no ID.
+      const subject = ids.get(warning) ?? warning;
       const risk = this.#risks.get(subject) ?? { sinceMs: nowMs, seenMs: nowMs, isEmitted: wasWarnedOf(warning) };
       this.#risks.set(subject, risk);
       risk.seenMs = nowMs;
@@ -139,12 +141,4 @@ function mayGrant(node: NodeStatus | null): boolean {
   return (node.conditions ?? []).every(
     ({ code, effect }) => effect !== 'refuses-locks' || (code === 'disk-stalled' && hasOtherVoters()),
   );
-}
-
-/** Identifies a risk although its details change: durations, sizes, the nodes that report it, and the advice. */
-function subjectOf(warning: string, node: NodeStatus | null): string {
-  const condition = node && sharedConditions(reportsIn(node)).find(({ message }) => warning.endsWith(message));
-  // The code `membership` stands for several risks.
-  if (condition && condition.code !== 'membership') return `${condition.code} ${condition.credential ?? ''}`;
-  return (condition?.message ?? warning).replace(/[.:] .*/s, '');
 }

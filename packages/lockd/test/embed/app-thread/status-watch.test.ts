@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest';
 import type { InstanceStatus } from '../../../src/embed/app-thread/shared-instance.ts';
 import { StatusWatch } from '../../../src/embed/app-thread/status-watch.ts';
 import { SHUTTING_DOWN } from '../../../src/embed/discovery/protocol.ts';
-import { condition, instanceWarnings } from '../../../src/explain/conditions.ts';
+import { condition, instanceWarnings, membershipCondition } from '../../../src/explain/conditions.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { processWarnings } from '../helpers.ts';
 
@@ -93,11 +93,12 @@ test('a risk lasts through a failover, and through changes of its figures, its n
   const { after } = start();
   const emitted = [];
   for (let minute = 0; minute < 40; minute++) {
+    const spread = membershipCondition('one-machine', `a quorum runs on "10.0.0.1". Delete pod-${minute}`);
     const node = {
       ...LEADER,
       name: `leader-${minute}`,
-      warnings: [`a quorum runs on "10.0.0.1". Delete pod-${minute}`],
-      conditions: [condition('disk-stalled', `pending for ${minute} min`)],
+      warnings: [spread.message],
+      conditions: [spread, condition('disk-stalled', `pending for ${minute} min`)],
     };
     const isFailover = minute % 7 === 6;
     emitted.push(...(await after(MINUTE, { node, warnings: isFailover ? [] : instanceWarnings(node as never) })));
@@ -106,6 +107,26 @@ test('a risk lasts through a failover, and through changes of its figures, its n
     'this has lasted 15 min: a quorum runs on "10.0.0.1". Delete pod-15',
     'this has lasted 15 min: leader-15: pending for 15 min',
   ]);
+});
+
+test.each(['instance', 'leader'])('a risk of the %s lasts although its whole text changes', async (source) => {
+  const { after } = start();
+  const emitted = [];
+  for (let minute = 0; minute < 20; minute++) {
+    const risks = [{ id: 'pod-watch', message: `error ${minute}` }];
+    const change = source === 'instance' ? { risks } : { node: { ...LEADER, risks } };
+    emitted.push(...(await after(MINUTE, { ...change, warnings: [`error ${minute}`] })));
+  }
+  expect(emitted).toEqual(['this has lasted 15 min: error 15']);
+});
+
+test.each([
+  ['this version', (name: string) => membershipCondition(name, `silent: ${name}`)],
+  ['0.9.0', (name: string) => condition('membership', `silent: ${name}`)],
+])('two risks that begin with the same words are both emitted, from a node of %s', async (_, conditionFor) => {
+  const node = { ...LEADER, conditions: ['b', 'c'].map(conditionFor) };
+  const { after } = start({ node, warnings: instanceWarnings(node as never) });
+  expect(await after(16 * MINUTE)).toHaveLength(2);
 });
 
 test('a warning that was emitted at startup is not repeated', async () => {

@@ -154,7 +154,7 @@ test("an instance in a pod reports the longest session TTL of the pod's clients,
   expect(server.report().pod?.sessionTtlMs).toBe(120_000);
   expect(open.mock.lastCall?.[0]).toMatchObject({
     hasFixedPeers: false,
-    node: { nextFamily: including('kubernetes-') },
+    node: { nextFamily: including('kubernetes-'), isInPod: true },
   });
   expect(await open.mock.lastCall?.[0].discover()).toEqual([server.report().client]);
 });

@@ -1,7 +1,7 @@
 import { logIndex } from '@lockd/raft';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { isVoter } from '../../../../src/embed/discovery/protocol.ts';
-import type { Platform } from '../../../../src/embed/worker-thread/member/controller.ts';
+import { Controller } from '../../../../src/embed/worker-thread/member/controller.ts';
 import { LeftLog, type LeftStore } from '../../../../src/embed/worker-thread/member/left-log.ts';
 import type { NodeService } from '../../../../src/node/node-service.ts';
 import { Fleet, type Instance } from './fleet.ts';
@@ -65,21 +65,15 @@ describe('minVoters: 3', () => {
 });
 
 describe('member.left', () => {
-  const platform: Platform = {
-    start() {},
-    stop() {},
-    isLeaving: false,
-    amend: (report) => report,
-    accepts: () => true,
-  };
-
   /** Returns a restarted leaver whose cluster has lost its only voter. */
-  async function survivor(more = {}) {
+  async function survivor(isInPod = false) {
     const [a, old] = await fleet.cluster('a', 'b');
     const replaces = a.report().cluster?.id;
     await shutDown(old);
     a.kill();
-    const b = await fleet.start('b', old.volume, more);
+    const b = await fleet.start('b', old.volume, {}, (environment) =>
+      Controller.open({ ...environment, node: { ...environment.node, isInPod } }),
+    );
     const preview = async (): Promise<string> => {
       await expect(fleet.init({ replaces })).rejects.toMatchObject({ code: 'unconfirmed' });
       return fleet.initLines.join('\n');
@@ -148,7 +142,7 @@ describe('member.left', () => {
   });
 
   test('is neither read nor kept in a pod', async () => {
-    const b = await survivor({ platform });
+    const b = await survivor(true);
     expect(await b.preview()).toContain('No log has survived');
     await b.replace();
     await fleet.ready(await fleet.start('c'));
