@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findBreaks } from '../tools/released-types/compare.mjs';
 import { frozenErrors } from '../tools/released-types/frozen.mjs';
+import { byVersion } from '../tools/testkit/release.js';
 import { readJson, root } from './lib/root.mjs';
 import { aliasOf, exportsOf, publicPackages } from './package/contents.mjs';
 import { compileDeclarations, writeDeclarations } from './package/declarations.mjs';
@@ -22,7 +23,7 @@ const INTERNALS = ['TableState', 'CompletionList', 'Usage'];
 const PUBLISHED = readJson('tools/released-types/published-breaks.json');
 
 /** Releases up to 0.8.0 gained overloads and wider options, so those count as breaks only since then. */
-const isExact = ([{ version }]) => !/^0\.[1-7]\./.test(version);
+const isExact = ([{ version }]) => byVersion(version, '0.8.0') >= 0;
 
 const NODE_TYPES = { types: ['node'], typeRoots: [join(root, 'tools/node_modules/@types')] };
 
@@ -30,7 +31,7 @@ const folder = mkdtempSync(join(tmpdir(), 'lockd-types-'));
 try {
   if ((await compileDeclarations()) !== 0) throw new Error('the declarations could not be compiled');
   for (const description of publicPackages) writeDeclarations(description, join(folder, description.sources));
-  const releases = readdirSync(KEPT).map(unpack);
+  const releases = readdirSync(KEPT).sort(byVersion).map(unpack);
   const found = findBreaks(releases, { handles: HANDLES, internals: INTERNALS, isExact, ...NODE_TYPES });
   for (const [index, modules] of releases.entries()) {
     const [{ version }] = modules;

@@ -102,7 +102,10 @@ export function releasesSince(first: string): string[];
 /** For slow cases that mostly repeat the first: only that one, or all with FULL_TESTS=1. */
 export function firstUnlessFull<Case>(cases: readonly Case[]): Case[];
 
-/** For tests that are slow for each version: `first` and the newest release, or all since `first` with FULL_TESTS=1. */
+/** The oldest and the newest of these versions, or all with FULL_TESTS=1. The oldest comes first. */
+export function oldestAndNewest(versions: readonly string[]): string[];
+
+/** For tests that are slow for each version: the newest release, and with FULL_TESTS=1 the others back to `first`. */
 export function upgradesSince(first: string): string[];
 
 /** A released version, unpacked into a temporary folder. From 0.7.0 on, its first use builds it from the history. */

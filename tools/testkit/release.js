@@ -22,7 +22,7 @@ const LEVEL = join(PACKAGES, 'raft/node_modules/level');
 const PUBLISHED = { raft: '@lockd/raft', client: '@lockd/client', lockd: 'lockd' };
 
 /** A prerelease comes before its release, because a hyphen sorts before a letter. */
-function byVersion(...versions) {
+export function byVersion(...versions) {
   const [one, other] = versions.map((version) => (version.includes('-') ? version : `${version}final`));
   return one.localeCompare(other, 'en', { numeric: true });
 }
@@ -44,16 +44,20 @@ export function firstUnlessFull(cases) {
   return process.env.FULL_TESTS === '1' ? cases : cases.slice(0, 1);
 }
 
+export function oldestAndNewest(versions) {
+  const sorted = versions.toSorted(byVersion);
+  return process.env.FULL_TESTS === '1' ? sorted : [...new Set([sorted[0], sorted.at(-1)])];
+}
+
 export function upgradesSince(first) {
-  const versions = releasesSince(first);
-  return process.env.FULL_TESTS === '1' ? versions : [...new Set([versions[0], versions.at(-1)])];
+  return firstUnlessFull(releasesSince(first).reverse());
 }
 
 export class Release {
   #folder;
 
   constructor(version) {
-    if (!existsSync(archiveOf(version))) execFileSync(process.execPath, [BUILDER]);
+    if (!existsSync(archiveOf(version))) execFileSync(process.execPath, [BUILDER, version]);
     this.#folder = realpathSync(mkdtempSync(join(tmpdir(), 'lockd-released-')));
     execFileSync('tar', ['-xzf', archiveOf(version), '-C', this.#folder]);
     for (const [folder, name] of Object.entries(PUBLISHED)) this.#prepare(folder, name);

@@ -1,4 +1,4 @@
-import { Release } from '@lockd/testkit';
+import { Release, upgradesSince } from '@lockd/testkit';
 import type * as service from 'lockd/service';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { PodSetup } from '../../src/sim/embedded/context.ts';
@@ -60,7 +60,7 @@ test('a voter warns if only spare instances stay, and no leader lasts long enoug
   expect(counts['LOCKD_HANDOVER_FAILED']).toBeGreaterThan(0);
 });
 
-describe.for(['0.7.0', '0.8.0'])('beside lockd %s', async (version) => {
+describe.for(upgradesSince('0.7.0'))('beside lockd %s', async (version) => {
   const release = new Release(version);
   afterAll(() => release.remove());
   const { Controller } = (await release.load('lockd/dist/esm/service.js')) as typeof service;
@@ -89,14 +89,10 @@ describe.for(['0.7.0', '0.8.0'])('beside lockd %s', async (version) => {
     ['a blue-green rollback', blueGreen, (number: number) => number > 11],
     ['a scale-in of mixed versions', oldestFirst, (number: number) => number % 2 === 0],
     ['a stop of all under an old leader', stopOfAll, (number: number) => number !== 3],
-  ] as const)(
-    'eleven instances survive %s',
-    { ...SLOW, tags: version === '0.7.0' ? [] : ['full'] },
-    async ([, change, isOld]) => {
-      const { failure } = await simulate(1, mixed(isOld), (fleet) => survive(fleet, 11, change, EASY));
-      expect(failure?.message).toBeUndefined();
-    },
-  );
+  ] as const)('eleven instances survive %s', SLOW, async ([, change, isOld]) => {
+    const { failure } = await simulate(1, mixed(isOld), (fleet) => survive(fleet, 11, change, EASY));
+    expect(failure?.message).toBeUndefined();
+  });
 
   test('a new leader replaces old voters that leave', SLOW, async () => {
     const followers: typeof blueGreen = async (orchestrator, { voters }) => {

@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect, type LockClient, type NameInfo } from '@lockd/client';
-import { freePorts, until } from '@lockd/testkit';
+import { freePorts, oldestAndNewest, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
@@ -62,9 +62,11 @@ const namesIn = (list: readonly NameInfo[]): object[] =>
     waiters: row.waiters.map((waiter) => asFirst(waiter, new Set([...LATER, 'metadata']))),
   }));
 
-describe.each(readdirSync(KEPT))('data of a released version: %s', (archive) => {
+const versions = oldestAndNewest(readdirSync(KEPT).map((file) => basename(file, '.tar.gz')));
+
+describe.each(versions)('data of a released version: %s', (version) => {
   test('a data directory of a released version opens with all its locks, also after lockd finish-upgrade and a restart', async () => {
-    execFileSync('tar', ['-xzf', join(KEPT, archive), '-C', directory]);
+    execFileSync('tar', ['-xzf', join(KEPT, `${version}.tar.gz`), '-C', directory]);
     const kept = namesIn(JSON.parse(readFileSync(join(directory, 'names.json'), 'utf8')));
     expect(kept.length).toBeGreaterThan(100);
 

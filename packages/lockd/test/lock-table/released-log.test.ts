@@ -1,4 +1,4 @@
-import { Release, releasesSince, sampleSize } from '@lockd/testkit';
+import { oldestAndNewest, Release, releasesSince, sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
@@ -14,7 +14,9 @@ function releasedService(version: string): Promise<typeof Service> {
   return release.load('lockd/dist/esm/service.js') as Promise<typeof Service>;
 }
 
-test.each([[1, '0.2.0'], [2, '0.2.0'], ...releasesSince('0.3.0').map((version): [number, string] => [3, version])])(
+const levelThree = oldestAndNewest(releasesSince('0.3.0'));
+
+test.each([[1, '0.2.0'], [2, '0.2.0'], ...levelThree.map((version): [number, string] => [3, version])])(
   'a log of cluster feature level %i gives the same responses and the same lock table as in release %s',
   async (level, version) => {
     const { LockTable } = await releasedService(version);
