@@ -15,9 +15,9 @@ import {
   statSync,
   writeSync,
 } from 'node:fs';
-import { homedir, userInfo } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
 import { ConfigurationError } from '../../config/config.ts';
+import { accountHome, currentHome, lockdDirectoryIn } from '../../storage/places.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import type { Peers } from '../discovery/peers.ts';
 import { containerMountOf } from './container.ts';
@@ -46,34 +46,6 @@ export function defaultDataDir(peers: Peers, port: number, host?: string): strin
 export function directoryName(peers: Peers, port: number, host?: string): string {
   const mode = peers.type === 'this-machine' ? peers.type : 'cluster';
   return [mode, port, ...(host === undefined ? [] : [host.toLowerCase().replace(/[^\w.-]/g, '_')])].join('-');
-}
-
-/** Returns lockd's state directory under `home`, following the convention of the operating system. */
-export function lockdDirectoryIn(home: string): string {
-  if (process.platform === 'darwin') return join(home, 'Library', 'Application Support', 'lockd');
-  return process.platform === 'win32'
-    ? join(home, 'AppData', 'Local', 'lockd')
-    : join(home, '.local', 'state', 'lockd');
-}
-
-/** Returns the home directory from the environment (`HOME`), or otherwise from the password file. */
-export function currentHome(): string | undefined {
-  return absolutePath(homedir);
-}
-
-/** Returns the home directory in the password file, which is the same in every environment. */
-export function accountHome(): string | undefined {
-  return absolutePath(() => userInfo().homedir);
-}
-
-function absolutePath(read: () => string): string | undefined {
-  try {
-    const path = read();
-    return isAbsolute(path) ? path : undefined;
-  } catch {
-    // In a container, the user id may have no entry in the password file.
-    return undefined;
-  }
 }
 
 /**

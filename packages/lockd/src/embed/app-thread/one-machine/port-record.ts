@@ -6,12 +6,18 @@
  * process changes the record by creating the next file, so of several processes that try at once, exactly one succeeds.
  */
 import { existsSync, mkdirSync, readdirSync, realpathSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { isAbsolute, join, sep } from 'node:path';
-import { accountHome, currentHome, hasIdentity, lockdDirectoryIn, readRecord, recordOnce } from '../directory.ts';
+import { isAbsolute, join } from 'node:path';
+import {
+  accountHome,
+  currentHome,
+  isInside,
+  lockdDirectoryIn,
+  realPathOf,
+  temporaryRoots,
+} from '../../../storage/places.ts';
+import { hasIdentity, readRecord, recordOnce } from '../directory.ts';
 
 const PRIVATE = { recursive: true, mode: 0o700 } as const;
-const TEMPORARY_DIRECTORIES = ['/tmp', '/var/tmp'];
 /**
  * Limit on attempts to read the file that records a port's data directory, which other processes may replace during a
  * read.
@@ -102,17 +108,9 @@ function isOwnDirectory(path: string): boolean {
  * False if the home directory is temporary too.
  */
 function isTemporary(dataDir: string): boolean {
-  const roots = [tmpdir(), ...TEMPORARY_DIRECTORIES].flatMap((root) => [root, realPathOf(root)]);
-  const isInside = (path: string): boolean =>
-    [path, realPathOf(path)].some((each) => roots.some((root) => `${each}${sep}`.startsWith(join(root, sep))));
+  const roots = temporaryRoots();
+  const isInRoot = (path: string): boolean =>
+    [path, realPathOf(path)].some((each) => roots.some((root) => isInside(each, root)));
   const home = currentHome();
-  return isInside(dataDir) && (home === undefined || !isInside(home));
-}
-
-function realPathOf(path: string): string {
-  try {
-    return realpathSync(path);
-  } catch {
-    return path;
-  }
+  return isInRoot(dataDir) && (home === undefined || !isInRoot(home));
 }

@@ -8,6 +8,7 @@ import { syncDirectory } from '@lockd/raft/system';
 import { UNLOCKED_MS } from '../../../cluster/timing.ts';
 import { loadChunk } from '../../../storage/installation.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
+import { CLUSTER_DATA_NAMES } from '../../../storage/places.ts';
 import { type Clock, pause } from '../../../support/clock.ts';
 import { directoryName } from '../directory.ts';
 import type { InstanceSettings } from '../options.ts';
@@ -15,8 +16,6 @@ import type { InstanceSettings } from '../options.ts';
 const POLL_MS = 50;
 /** Time to wait for other processes that are choosing a directory for this port. */
 const TURN_TIMEOUT_MS = 60_000;
-/** A directory that contains one of these files or folders has a cluster's data. */
-const DATA_NAMES = ['member', 'member.next', 'cluster.json'];
 
 type Settings = Pick<InstanceSettings, 'peers' | 'port' | 'dataDir' | 'log'>;
 
@@ -88,7 +87,7 @@ async function candidatesFor({ peers, port, dataDir }: Settings): Promise<string
     .filter((name) => name === withoutHost || name.startsWith(`${withoutHost}-`))
     .filter((name) => name !== own && !listed.includes(name) && !isMovedAway(name))
     .map((name) => join(dirname(dataDir), name))
-    .filter((directory) => DATA_NAMES.some((name) => existsSync(join(directory, name))));
+    .filter((directory) => CLUSTER_DATA_NAMES.some((name) => existsSync(join(directory, name))));
 }
 
 /** Whether this part of a directory's name is an IPv4 address, or an IPv6 address with underscores for its colons. */

@@ -1,0 +1,53 @@
+/** Where embedded instances keep their files: home directories, temporary directories, and paths in them. */
+import { realpathSync } from 'node:fs';
+import { homedir, tmpdir, userInfo } from 'node:os';
+import { isAbsolute, join, sep } from 'node:path';
+
+/** A directory that contains one of these files or folders has a cluster's data. */
+export const CLUSTER_DATA_NAMES: readonly string[] = ['member', 'member.next', 'cluster.json'];
+
+/** Returns lockd's state directory under `home`, following the convention of the operating system. */
+export function lockdDirectoryIn(home: string): string {
+  if (process.platform === 'darwin') return join(home, 'Library', 'Application Support', 'lockd');
+  return process.platform === 'win32'
+    ? join(home, 'AppData', 'Local', 'lockd')
+    : join(home, '.local', 'state', 'lockd');
+}
+
+/** Returns the home directory from the environment (`HOME`), or otherwise from the password file. */
+export function currentHome(): string | undefined {
+  return absolutePath(homedir);
+}
+
+/** Returns the home directory in the password file, which is the same in every environment. */
+export function accountHome(): string | undefined {
+  return absolutePath(() => userInfo().homedir);
+}
+
+function absolutePath(read: () => string): string | undefined {
+  try {
+    const path = read();
+    return isAbsolute(path) ? path : undefined;
+  } catch {
+    // In a container, the user id may have no entry in the password file.
+    return undefined;
+  }
+}
+
+/** Returns the system's temporary directories, and their real paths. */
+export function temporaryRoots(): string[] {
+  return [tmpdir(), '/tmp', '/var/tmp'].flatMap((root) => [root, realPathOf(root)]);
+}
+
+/** Whether `path` is `directory`, or below it. */
+export function isInside(path: string, directory: string): boolean {
+  return `${path}${sep}`.startsWith(join(directory, sep));
+}
+
+export function realPathOf(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return path;
+  }
+}
