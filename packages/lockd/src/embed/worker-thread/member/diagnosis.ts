@@ -3,6 +3,8 @@ import { NO_QUORUM_AFTER_MS, UNINITIALIZED_AFTER_MS } from '../../../cluster/tim
 import { PARTITION_CHECK } from '../../../node/remedies.ts';
 import type { Unreachable } from '../../discovery/control-connection.ts';
 import {
+  CHOICE_GUIDE,
+  type ClusterChoice,
   type DiscoveryResult,
   describeCaller,
   describeSharedAddress,
@@ -130,7 +132,7 @@ function diagnoseNoCluster({ noClusterMs, listedMs, initCommand }: Situation): D
  * that deletes data or creates a cluster follows a check from elsewhere, and is not offered during a mere restart.
  */
 function describeLeaderless(
-  { cluster, rivals }: Extract<DiscoveryResult, { readonly type: 'leaderless' }>,
+  { cluster, rivals, choices = [] }: Extract<DiscoveryResult, { readonly type: 'leaderless' }>,
   { unreachable, outage, dataDir, initCommand }: Situation,
   isLasting: boolean,
 ): string {
@@ -141,14 +143,37 @@ function describeLeaderless(
   }
   if (outage?.cause === 'restored')
     return `${noLeader}, whose only voter does not start: ${outage.reason}. If this is a copy, stop it and start the original. Otherwise recover from the newer log: add that member to --peers if it is missing, and run: ${initCommand} --replaces ${cluster.id}`;
+  const places = choices.map(({ id, addresses }) => `${id} at ${addresses.join(' and ')}`);
+  const mixed = `the data directories have different clusters: ${places.join(', and the earlier ')}`;
+  // Every instance responds, and only one has the latest cluster, so this is neither a partition nor a restart.
+  if (unreachable.length === 0 && choices[0]?.addresses.length === 1)
+    return `${noLeader}; ${mixed}. ${describeChoices(choices, initCommand)}`;
   const causes = [
     noLeader,
+    ...(choices.length === 0 ? [] : [mixed]),
     ...(unreachable.length === 0 ? [] : [describeUnreachable(unreachable)]),
     ...(outage === undefined ? [] : [`this instance's node is ${outage.role}: ${outage.reason}`]),
   ];
   const known = `${causes.join('; ')}. It resumes when it reaches a quorum of the voters. ${PARTITION_CHECK}`;
   if (!isLasting) return known;
-  return `${known}. Replacing a cluster that still runs grants locks twice. Only if a quorum of the voters is lost for good, run: ${initCommand} --replaces ${cluster.id}`;
+  const remedy =
+    choices.length === 0
+      ? `run: ${initCommand} --replaces ${cluster.id}`
+      : `choose one. ${describeChoices(choices, initCommand)}`;
+  return `${known}. Replacing a cluster that still runs grants locks twice. Only if a quorum of the voters is lost for good, ${remedy}`;
+}
+
+/** One stale directory of a later cluster looks like two that return from an earlier one, so only a person can choose. */
+function describeChoices(choices: readonly ClusterChoice[], initCommand: string): string {
+  const steps = choices.map(({ id }, at) => {
+    const later = choices.slice(0, at).flatMap(({ addresses }) => addresses);
+    const first =
+      at === 0
+        ? ''
+        : `stop the application at ${later.join(' and ')}, move its data directory away, start it again, and `;
+    return `To keep those of ${id}, ${first}run: ${initCommand} --replaces ${id}`;
+  });
+  return [`Only one cluster's records can be kept (see ${CHOICE_GUIDE})`, ...steps].join('. ');
 }
 
 /** Returns a split-brain warning if both the instance's cluster and another cluster have a leader. */
