@@ -146,6 +146,10 @@ test.each<Case>([
   ['a lost lock before a stall', true, [lost, { type: 'overload', sinceNs: 1 }]],
   ['an unlisted message', true, [outage, message('log refused a peer'), { type: 'overload', sinceNs: 0 }]],
   ['the creation of the first cluster', false, [created('a'), created('a')]],
+  ['the first countdown', false, [message('warning LOCKD_CREATING_CLUSTER'), created('a')]],
+  ['a later countdown', true, [outage, created('a'), message('warning LOCKD_CREATING_CLUSTER')]],
+  ['lost data after a wipe', false, [{ type: 'fault', causes: ['wipe'] }, message('warning LOCKD_SEVERAL_DATA_DIRS')]],
+  ['lost data in an outage', true, [outage, message('warning LOCKD_SEVERAL_DATA_DIRS')]],
   ['the creation of a second cluster', true, [outage, created('a'), created('b')]],
   ['a closed client without SIGTERM', true, [outage, message('error LOCKD_CLOSED')]],
 ])('%s is unexplained: %s', (_, isViolation, entries) => {

@@ -117,7 +117,9 @@ export const SETUP_FAULTS: Readonly<Record<Setup, readonly Fault[]>> = {
 
 /** A deploy and a full pool are no outages, so they must not cost a session or a lock. */
 export function causesOf({ kind }: Fault): readonly Cause[] {
-  if (kind === 'deploy' || kind === 'rolling-restart') return ['stop'];
+  if (kind === 'deploy') return ['stop', 'wipe'];
+  if (kind === 'kill-and-wipe') return ['outage', 'wipe'];
+  if (kind === 'rolling-restart') return ['stop'];
   if (kind === 'full-pool') return ['disk'];
   if (kind.startsWith('stop')) return ['stop', 'outage'];
   // SIGSTOP also holds up a log write.

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { monotonicNs } from '../clock.ts';
 
 /** What a fault does, and thus which warnings and errors it explains. */
-export type Cause = 'stop' | 'outage' | 'disk';
+export type Cause = 'stop' | 'outage' | 'disk' | 'wipe';
 
 /** A tick of a schedule, or a key of a `once` job. */
 export interface JobId {

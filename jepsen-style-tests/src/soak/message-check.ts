@@ -20,6 +20,7 @@ const EXPLAINED_BY: Readonly<Record<string, readonly Cause[]>> = {
   // A run that a stop has interrupted, or that a slow disk has delayed, can reach the next tick.
   'warning LOCKD_SCHEDULE_LONG_RUN': ['stop', 'outage', 'disk'],
   'warning LOCKD_SCHEDULE_UNRECORDED': ['outage'],
+  'warning LOCKD_SEVERAL_DATA_DIRS': ['wipe'],
   'warning LOCKD_SLOW_WRITES': ['disk'],
   'log cannot reach a peer': ['stop', 'outage'],
   'log the link to a peer ended': ['stop', 'outage'],
@@ -84,6 +85,7 @@ export class MessageCheck {
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
     this.#findings.judged++;
     if (OF_CONTAINER.includes(kind) || (kind === 'error LOCKD_CLOSED' && this.#stopping.has(by))) return;
+    if (kind === 'warning LOCKD_CREATING_CLUSTER' && this.#firstCluster === undefined) return;
     if (kind === 'warning LOCKD_NEW_CLUSTER' && (this.#firstCluster ??= clusterIn(message)) === clusterIn(message))
       return;
     // A session outlasts two thirds of its TTL without contact, so no brief fault explains its loss.

@@ -1,5 +1,5 @@
 import type { ConnectOptions, LockClient } from '@lockd/client';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { ScriptedCluster } from '../support/scripted-cluster.ts';
 import { connecting, outcome } from '../support/setup.ts';
 import { World } from '../support/world.ts';
@@ -55,4 +55,24 @@ test('after the first session, a pause extends no wait', async () => {
   for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);
   cluster.breakConnections();
   expect(await secondsUntilFailure(world, client.acquire('a'))).toBe(30);
+});
+
+test.each([
+  ['no part', undefined, 10],
+  ['18 s', 18_000, 28],
+])('if %s of a long pause needs no person (%s), the client warns after %i s', async (_, quietForMs, seconds) => {
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => emitWarning.mockRestore());
+  const world = new World();
+  const cluster = new ScriptedCluster(world);
+  for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);
+  const startMs = world.clock.now().monotonicMs;
+  const pausedMs = (): number => world.clock.now().monotonicMs - startMs;
+  const quietMs = quietForMs === undefined ? undefined : () => Math.min(quietForMs, pausedMs());
+  const call = { name: 'embed', realClock: world.clock, embedding: { pausedMs, warnsWhilePaused: true, quietMs } };
+  await connecting(world, cluster, { background: true, clock: undefined }, call);
+  await world.advance(1000 * seconds - 100);
+  expect(emitWarning.mock.calls).toEqual([]);
+  await world.advance(200);
+  expect(emitWarning.mock.calls).toMatchObject([[expect.any(String), { code: 'LOCKD_NO_QUORUM' }]]);
 });

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { disksIn, troubleIn, verdictOf } from '../../src/dashboard/browser/health.ts';
 import type { DashboardStatus } from '../../src/dashboard/dashboard-status.ts';
 import { condition } from '../../src/explain/conditions.ts';
+import { EXPECTED_AT_FIRST } from '../../src/explain/first-deploy.ts';
 
 const voters = (count: number): Member[] =>
   Array.from({ length: count }, (_, at) => ({ name: `n${at + 1}`, client: null, role: 'voter' }));
@@ -39,6 +40,8 @@ test.each<[string, Partial<DashboardStatus>, string, string]>([
     '1 of its 4 reachable voters',
   ],
   ['a stalled disk', { reason: 'the disk is stalled' }, 'Needs attention', 'n1: the disk is stalled.'],
+  ['a first deploy', { warnings: [`created. ${EXPECTED_AT_FIRST}`] }, 'Healthy', 'Warning: created.'],
+  ['a first deploy with a fault', { warnings: [EXPECTED_AT_FIRST, 'a copy'] }, 'Needs attention', 'Warning: a copy.'],
   ['a warning', { warnings: ['another cluster'] }, 'Needs attention', 'Warning: another cluster.'],
   [
     'a member whose disk is full',

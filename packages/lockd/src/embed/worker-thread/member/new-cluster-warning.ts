@@ -12,14 +12,14 @@ export type Warn = (code: WarningCode, message: string) => void;
 export class NewClusterWarning {
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #warn: Warn;
-  readonly #ifNotFirst: string;
+  readonly #explain: (created: ClusterRecord) => string;
   #clusterId: string | undefined;
 
-  /** `ifNotFirst` is the sentence on what a creation means if the instances had a cluster before. */
-  constructor(clock: Pick<Clock, 'wallMs'>, warn: Warn, ifNotFirst: string) {
+  /** `explain` returns what a creation means for the records of an earlier cluster. */
+  constructor(clock: Pick<Clock, 'wallMs'>, warn: Warn, explain: (created: ClusterRecord) => string) {
     this.#clock = clock;
     this.#warn = warn;
-    this.#ifNotFirst = ifNotFirst;
+    this.#explain = explain;
   }
 
   /** Warns once for each cluster. */
@@ -31,10 +31,12 @@ export class NewClusterWarning {
 
   /** States what may have been lost, if the instances have lately created this cluster by themselves. */
   lossesOf(cluster: ClusterRecord | null): string[] {
-    const { id, replaces, origin } = cluster ?? {};
+    if (cluster === null) return [];
+    const { id, replaces, origin } = cluster;
     if (origin === undefined || this.#clock.wallMs() - origin.atMs >= LOSS_WARNING_MS) return [];
     const time = isoTime(origin.atMs);
-    if (origin.kind === 'created') return [`cluster ${id} was created automatically at ${time}. ${this.#ifNotFirst}`];
+    if (origin.kind === 'created')
+      return [`cluster ${id} was created automatically at ${time}. ${this.#explain(cluster)}`];
     const loss =
       origin.recoveredIndex === 0
         ? 'No log survived, so all `once` records and keyed locks are gone'

@@ -243,6 +243,21 @@ describe('starting', () => {
     await machine.world.pass(5000);
     expect(pausedMs?.()).toBe(4000);
   });
+
+  test("with autoInit, the countdown and the founding delay a client's warning, but a missing machine does not", async () => {
+    const machine = new FakeMachine();
+    const waiting = (isPausing: boolean) => ({ ...report('a'), list: { id: 'list', sessionTtlMs: 0, isPausing } });
+    machine.report = waiting(false);
+    const instance = await machine.embed({ peers: [OWN, 'vm2', 'vm3'], autoInit: true });
+    const { quietMs } = instance.target.transport[EMBEDDING] ?? {};
+    await machine.world.pass(5000);
+    expect(quietMs?.()).toBe(0);
+    machine.report = waiting(true);
+    await machine.world.pass(18_000);
+    machine.report = waiting(false);
+    await machine.world.pass(30_000);
+    expect(quietMs?.()).toBe(28_000);
+  });
 });
 
 describe('the address', () => {

@@ -1,0 +1,131 @@
+/**
+ * Tells a first start with `autoInit` from a lost or changed data directory, by a note outside that directory. The note
+ * only selects warnings. Its absence proves nothing, because it can be lost with the data.
+ */
+import { EXPECTED_AT_FIRST } from '../../../explain/first-deploy.ts';
+import type { Clock } from '../../../support/clock.ts';
+import type { ClusterRecord, Report } from '../../discovery/protocol.ts';
+import { RESTORE_GUIDE } from '../../discovery/restore.ts';
+import { NewClusterWarning, type Warn } from '../member/new-cluster-warning.ts';
+
+/** With the cluster before the present one, a restarted instance still reports what was lost. */
+const CLUSTERS_NOTED = 2;
+
+/** A cluster in which the instance has had a leader, with its last directory and member name there. */
+export interface Use extends Pick<ClusterRecord, 'id' | 'firstIndex'>, Pick<Report, 'name'> {
+  readonly dataDir: string;
+}
+
+/** The note, as the instance has found it at its start. */
+export interface Note {
+  /** The present directory. */
+  readonly dataDir: string;
+  /** The latest first. */
+  readonly uses: readonly Use[];
+  /** Whether the latest use had another directory, which still has data. */
+  readonly hasDataElsewhere: boolean;
+  /** Never rejects. */
+  write(uses: readonly Use[]): Promise<void>;
+}
+
+type Own = Pick<Report, 'cluster' | 'name'>;
+
+/**
+ * The warning at the start gives no advice, because the right step depends on the other machines: go back during the
+ * countdown, restore after it, and stay if the cluster has survived.
+ */
+export class DirectoryWarnings {
+  readonly #note: Note | undefined;
+  readonly #warn: Warn;
+  readonly #newCluster: NewClusterWarning;
+  #uses: readonly Use[];
+  /** The use that the start did not continue, until the instance has a leader. */
+  #interrupted: Use | undefined;
+  #hasAnnouncedPause = false;
+
+  constructor(note: Note | undefined, clock: Pick<Clock, 'wallMs'>, warn: Warn) {
+    this.#note = note;
+    this.#warn = warn;
+    this.#uses = note?.uses ?? [];
+    this.#newCluster = new NewClusterWarning(clock, warn, (cluster) => describeLoss(this.#before(cluster)));
+  }
+
+  onStart(own: Own): void {
+    const [last] = this.#uses;
+    if (this.#note === undefined || last === undefined || continues(own, last, this.#note)) return;
+    this.#interrupted = last;
+    this.#warn('LOCKD_SEVERAL_DATA_DIRS', describeStart(own.cluster, last, this.#note.dataDir));
+  }
+
+  /** `countdown` states when the pause ends, as in "in 18 s". */
+  onPause(countdown: string): void {
+    if (this.#hasAnnouncedPause) return;
+    this.#hasAnnouncedPause = true;
+    this.#warn('LOCKD_CREATING_CLUSTER', describePause(countdown, this.#uses[0]));
+  }
+
+  follow({ cluster, name }: Own, ledClusterId: string | undefined): void {
+    if (cluster === null) return;
+    const { id, firstIndex } = cluster;
+    const [last] = this.#uses;
+    const others = this.#uses.filter((use) => use.id !== id);
+    const isNew = others.length === this.#uses.length;
+    // At a restart soon after the first deploy, the same words would announce a loss.
+    if (isNew || this.#before(cluster) !== undefined) this.#newCluster.onCluster(cluster);
+    if (this.#note === undefined || id !== ledClusterId) return;
+    const { dataDir } = this.#note;
+    const outcome = this.#interrupted && describeOutcome(cluster, this.#interrupted, dataDir);
+    this.#interrupted = undefined;
+    if (outcome !== undefined) this.#warn('LOCKD_SEVERAL_DATA_DIRS', outcome);
+    if (last?.id === id && last.dataDir === dataDir && last.name === name) return;
+    this.#uses = [{ id, firstIndex, dataDir, name }, ...others].slice(0, CLUSTERS_NOTED);
+    void this.#note.write(this.#uses);
+  }
+
+  /** Returns the warnings for the instance's status. */
+  lossesOf(cluster: ClusterRecord | null): string[] {
+    return this.#newCluster.lossesOf(cluster);
+  }
+
+  #before(cluster: ClusterRecord): Use | undefined {
+    return this.#uses.find(({ firstIndex }) => firstIndex < cluster.firstIndex);
+  }
+}
+
+/** Whether the instance starts on the data of its last use, which may have been moved. */
+function continues({ cluster, name }: Own, last: Use, { dataDir, uses, hasDataElsewhere }: Note): boolean {
+  if (cluster === null || hasDataElsewhere) return false;
+  // The note misses a cluster that the instance has joined under version 0.9.0, or without `autoInit`.
+  if (cluster.id !== last.id) return cluster.firstIndex > last.firstIndex && !uses.some(({ id }) => id === cluster.id);
+  // A rollback may delete the folder of the last release. The folder before it has another member.
+  return dataDir === last.dataDir || name === null || name === (last.name ?? name);
+}
+
+function describeStart(cluster: ClusterRecord | null, last: Use, dataDir: string): string {
+  const start = `this instance starts in ${dataDir}`;
+  const before = `but last ran ${last.dataDir === dataDir ? 'there' : `in ${last.dataDir}`}`;
+  if (cluster?.id === last.id) return `${start}, ${before}`;
+  return `${start} ${cluster === null ? 'without data' : `with cluster ${cluster.id}`}, ${before} with cluster ${last.id}`;
+}
+
+function describePause(countdown: string, last: Use | undefined): string {
+  if (last === undefined) return `no cluster exists yet, so the instances create one ${countdown}`;
+  return `no instance has the data of cluster ${last.id}, so they create an empty cluster ${countdown}. To keep the old records, stop all instances before then, and start them on their old data directories. Here that was ${last.dataDir}`;
+}
+
+function describeLoss(earlier: Use | undefined): string {
+  if (earlier === undefined)
+    return `${EXPECTED_AT_FIRST} Otherwise all records are gone, and old data directories must not be put back: see ${RESTORE_GUIDE}`;
+  return `It lacks the \`once\` records, keyed locks and records of schedules of cluster ${earlier.id}, which this instance had in ${earlier.dataDir}. Do not start on that data again, because fencing tokens would fall. If you need the records, restore from it, or from a backup: see ${RESTORE_GUIDE}`;
+}
+
+/** Returns undefined for a later cluster: an operator has created it, or `LOCKD_NEW_CLUSTER` reports it. */
+function describeOutcome(cluster: ClusterRecord, last: Use, dataDir: string): string | undefined {
+  if (cluster.id === last.id) {
+    const keep = `cluster ${cluster.id} has survived, so keep the present directory, ${dataDir}`;
+    if (last.dataDir === dataDir) return keep;
+    return `${keep}, and do not go back to ${last.dataDir}. If each release has its own \`dataDir\`, move the directory to a fixed path, because a deploy to all machines at once would lose all records`;
+  }
+  if (cluster.firstIndex > last.firstIndex) return undefined;
+  return `the earlier cluster ${cluster.id} has resumed in ${dataDir}. It lacks the records of cluster ${last.id}, which this instance had in ${last.dataDir}, issues lower fencing tokens, and may grant locks that are still held. Restore from the data whose records you need: see ${RESTORE_GUIDE}`;
+}

@@ -1,0 +1,2 @@
+/** Part of the warning of a new cluster, if no earlier one is known. The dashboard does not count it as a fault. */
+export const EXPECTED_AT_FIRST = 'That is expected only on the first deploy.';

@@ -1,0 +1,209 @@
+import { describe, expect, test } from 'vitest';
+import { isVoter } from '../../../../src/embed/discovery/protocol.ts';
+import { DirectoryWarnings, type Note, type Use } from '../../../../src/embed/worker-thread/list/directory-warnings.ts';
+import { EXPECTED_AT_FIRST } from '../../../../src/explain/first-deploy.ts';
+import { including } from '../../helpers.ts';
+import { Fleet, type Instance, type Volume } from '../member/fleet.ts';
+
+const ABC = ['a', 'b', 'c'];
+
+/** Three machines with notes. A path and a disk together identify a data directory. */
+class Machines {
+  readonly fleet = new Fleet();
+  readonly #volumes = new Map<string, Volume>();
+  readonly #notes = new Map<string, readonly Use[]>();
+  readonly #running = new Map<string, Instance & { readonly warnings: string[] }>();
+
+  static async founded() {
+    const machines = new Machines();
+    await machines.restart(ABC, '/1');
+    return { machines, fleet: machines.fleet, first: await machines.healthy() };
+  }
+
+  get reports() {
+    return [...this.#running.values()].map(({ report }) => report());
+  }
+
+  kill(host: string): void {
+    this.#running.get(host)?.kill();
+    this.#running.delete(host);
+  }
+
+  async restart(hosts: readonly string[], dataDir: string, disk = 'mounted'): Promise<void> {
+    for (const host of hosts) this.kill(host);
+    for (const host of hosts) {
+      const key = `${host} ${dataDir} ${disk}`;
+      this.#volumes.set(key, this.#volumes.get(key) ?? {});
+      const uses = this.#notes.get(host) ?? [];
+      const hasDataElsewhere = dataDir !== (uses[0]?.dataDir ?? dataDir);
+      const note: Note = { dataDir, uses, hasDataElsewhere, write: async (next) => void this.#notes.set(host, next) };
+      const warnings: string[] = [];
+      const warn = (code: string, message: string): void => void warnings.push(`${code}: ${message}`);
+      const instance = await this.fleet.startListed(host, ABC, this.#volumes.get(key), { note, warn });
+      this.#running.set(host, { ...instance, warnings });
+    }
+  }
+
+  /** Resolves to the cluster in which all are voters. */
+  async healthy() {
+    await this.fleet.until(
+      () =>
+        this.reports.every(
+          (each, _, [one]) => each.state === 'ready' && isVoter(each) && each.cluster?.id === one?.cluster?.id,
+        ),
+      60_000,
+    );
+    await this.fleet.time.pass(500);
+    return this.reports[0]?.cluster ?? expect.unreachable();
+  }
+
+  /** Returns each instance's warnings since the last call. */
+  takeWarnings(): string[][] {
+    return [...this.#running.values()].map(({ warnings }) => warnings.splice(0));
+  }
+}
+
+function expectWarnings(machines: Machines, ...patterns: string[]): void {
+  expect(machines.takeWarnings()).toEqual(ABC.map(() => patterns.map((pattern) => expect.stringMatching(pattern))));
+}
+
+test('a first start has two warnings, and a restart has none', async () => {
+  const { machines } = await Machines.founded();
+  expectWarnings(
+    machines,
+    '^LOCKD_CREATING_CLUSTER: no cluster exists yet',
+    `^LOCKD_NEW_CLUSTER: .*${EXPECTED_AT_FIRST}`,
+  );
+  await machines.restart(ABC, '/1');
+  await machines.healthy();
+  expectWarnings(machines);
+});
+
+test('in a rolling deploy into a new folder, and in its rollback, each instance names both directories', {
+  tags: 'thorough',
+}, async () => {
+  const { machines, first } = await Machines.founded();
+  for (const [from, to] of [
+    ['/1', '/2'],
+    ['/2', '/1'],
+  ] as const) {
+    for (const host of ABC) {
+      await machines.restart([host], to);
+      await machines.healthy();
+    }
+    expectWarnings(
+      machines,
+      `^LOCKD_SEVERAL_DATA_DIRS: this instance starts in ${to}.* last ran in ${from}`,
+      `${first.id} has survived, so keep the present directory, ${to}, and do not go back to ${from}`,
+    );
+  }
+});
+
+test('instances without their volumes warn at once, and going back during the countdown keeps the cluster', {
+  tags: 'thorough',
+}, async () => {
+  const { machines, fleet, first } = await Machines.founded();
+  await machines.restart(ABC, '/1', 'unmounted');
+  expectWarnings(machines, `starts in /1 without data, but last ran there with cluster ${first.id}$`);
+  await fleet.time.pass(1000);
+  expectWarnings(machines, `^LOCKD_CREATING_CLUSTER: .*${first.id}.* in 18 s.*stop all instances.* was /1$`);
+  await fleet.time.pass(16_000);
+  await machines.restart(ABC, '/1');
+  expect(await machines.healthy()).toEqual(first);
+  expectWarnings(machines);
+});
+
+test('after a deploy to all machines at once, and after its rollback, the advice is to restore', {
+  tags: 'thorough',
+}, async () => {
+  const { machines, first } = await Machines.founded();
+  await machines.restart(ABC, '/2');
+  const second = await machines.healthy();
+  const loss = `^LOCKD_NEW_CLUSTER: .* lacks .*${first.id}, which this instance had in /1. Do not start.*restore`;
+  expectWarnings(machines, 'starts in /2 without data', 'stop all instances', loss);
+  expect(machines.reports[0]?.warnings).toEqual([expect.not.stringContaining(EXPECTED_AT_FIRST)]);
+  await machines.restart(ABC, '/2');
+  await machines.healthy();
+  expectWarnings(machines, loss);
+
+  await machines.restart(ABC, '/1');
+  await machines.healthy();
+  expectWarnings(
+    machines,
+    `starts in /1 with cluster ${first.id}, but last ran in /2 with cluster ${second.id}$`,
+    `${first.id} has resumed in /1.*lower fencing tokens.*Restore`,
+  );
+});
+
+test.each([
+  ['was moved', 0, { dataDir: '/2' }],
+  ['was moved after its member had left', 0, { dataDir: '/2', name: null }],
+  ['has joined a later cluster under 0.9.0', 0, { id: 'unnoted', firstIndex: 9 }],
+  ['was copied', 1, { dataDir: '/2', hasDataElsewhere: true }],
+  ['belongs to the release before a deleted one', 1, { dataDir: '/2', name: 'a-0' }],
+  ['has an earlier cluster', 1, { id: 'unnoted', firstIndex: 1 }],
+  ['has a later cluster that was given up', 1, { id: 'stale', firstIndex: 7 }],
+])('a directory that %s causes %i warnings at the start', (_, count, change) => {
+  const last = { id: 'last', firstIndex: 5, dataDir: '/1', name: 'a-1' };
+  const { id, firstIndex, name, ...found } = { ...last, hasDataElsewhere: false, ...change };
+  const note = { ...found, uses: [last, { ...last, id: 'stale', firstIndex: 7 }], write: async () => {} };
+  const codes: string[] = [];
+  const warnings = new DirectoryWarnings(note, { wallMs: () => 0 }, (code) => void codes.push(code));
+  warnings.onStart({ name, cluster: { id, firstIndex, family: 'list', replaces: null } });
+  expect(codes).toHaveLength(count);
+});
+
+describe('directories of two clusters', { tags: 'thorough' }, () => {
+  async function stoppedBy(event: string) {
+    const { machines, fleet, first: earlier } = await Machines.founded();
+    await machines.restart(ABC, '/1', 'unmounted');
+    const later = await machines.healthy();
+    if (event === 'one stale directory') {
+      await machines.restart(ABC, '/1');
+      await machines.healthy();
+      await machines.restart(['c'], '/1', 'unmounted');
+    } else {
+      for (const host of ['a', 'b']) machines.kill(host);
+      await fleet.time.pass(3000);
+      await machines.restart(['a', 'b'], '/1');
+    }
+    // LOCKD_NOT_READY quotes the reason only once, after 10 s.
+    await fleet.time.pass(9000);
+    return { machines, fleet, earlier: earlier.id, later: later.id };
+  }
+
+  test.each([
+    ['one stale directory', 'earlier', /^Recovering from the log of [ab]:7101/],
+    ['two returning directories', 'later', /^Recovering from the log of c:7101/],
+  ] as const)('after %s, the advice recovers the %s cluster (guarantee 2)', async (event, choice, source) => {
+    const { machines, fleet, ...ids } = await stoppedBy(event);
+    const { earlier, later } = ids;
+    for (const { reason } of machines.reports) {
+      expect(reason).toContain(`${later} at c:7101, and the earlier ${earlier} at a:7101 and b:7101`);
+      expect(reason).toContain(`To keep those of ${later}, run: lockd init --replaces ${later}.`);
+      expect(reason).toMatch(new RegExp(`of ${earlier}, stop the application at c:7101, .* --replaces ${earlier}$`));
+    }
+    const lastIndex = Math.max(...machines.reports.map(({ index }) => index));
+    await expect(fleet.init({ replaces: later })).rejects.toMatchObject({ code: 'unconfirmed' });
+    for (const host of ['a', 'b'])
+      expect(fleet.initLines).toContainEqual(
+        expect.stringMatching(`^Not used: the log of ${host}:7101.*${earlier}.*/data/member.previous`),
+      );
+    expect(fleet.initLines.at(-1)).toMatch(new RegExp(`--replaces ${earlier}.*--from`));
+
+    if (choice === 'earlier') await machines.restart(['c'], '/1', 'emptied');
+    await fleet.init({ replaces: ids[choice], force: true, pauseMs: 0 });
+    expect(fleet.initLines).toContainEqual(expect.stringMatching(source));
+    expect((await machines.healthy()).firstIndex).toBeGreaterThan(lastIndex);
+  });
+
+  test('while an instance is unreachable, the commands come late, and after the check for a partition', async () => {
+    const { machines, fleet } = await stoppedBy('two returning directories');
+    machines.kill('b');
+    await fleet.time.pass(2000);
+    expect(machines.reports[0]?.reason).toEqual(including('different clusters'));
+    expect(machines.reports[0]?.reason).not.toContain('--replaces');
+    await fleet.time.pass(25_000);
+    expect(machines.reports[0]?.reason).toMatch(/run lockd status.*lost for good.*--replaces.*--replaces/);
+  });
+});
