@@ -49,6 +49,7 @@ import type {
 } from './schedule/schedules.ts';
 import { Semaphore } from './semaphore.ts';
 import type { CloseOptions } from './shutdown.ts';
+import { warnOfFunction } from './unawaited-work.ts';
 import { WatchIterator, type WatchOptions } from './watch.ts';
 import { WebLocks } from './web-locks.ts';
 
@@ -137,7 +138,9 @@ export class LockClient implements AsyncDisposable {
    * await sendInvoice(42, lock.token);
    * ```
    */
-  acquire(name: string, options?: AcquireLockOptions): Promise<HeldLock> {
+  acquire(name: string, options?: AcquireLockOptions): Promise<HeldLock>;
+  acquire(name: string, options?: AcquireLockOptions, surplus?: unknown): Promise<HeldLock> {
+    warnOfFunction('acquire', options, surplus);
     return this.#acquiring.acquire('acquire', LOCK, name, options, undefined) as Promise<HeldLock>;
   }
 
@@ -152,7 +155,9 @@ export class LockClient implements AsyncDisposable {
    * else console.log('held by', result.holder);
    * ```
    */
-  tryAcquire(name: string, options?: AcquireLockOptions): Promise<TryResult> {
+  tryAcquire(name: string, options?: AcquireLockOptions): Promise<TryResult>;
+  tryAcquire(name: string, options?: AcquireLockOptions, surplus?: unknown): Promise<TryResult> {
+    warnOfFunction('tryAcquire', options, surplus);
     return this.#acquiring.acquire('tryAcquire', TRY, name, options, undefined) as Promise<TryResult>;
   }
 
@@ -166,7 +171,10 @@ export class LockClient implements AsyncDisposable {
    * if (lock !== undefined) await buildReport(lock.token);
    * ```
    */
-  async tryLock(name: string, options?: AcquireLockOptions): Promise<HeldLock | undefined> {
+  tryLock(name: string, options?: AcquireLockOptions): Promise<HeldLock | undefined>;
+  async tryLock(name: string, options?: AcquireLockOptions, surplus?: unknown): Promise<HeldLock | undefined> {
+    warnOfFunction('tryLock', options, surplus);
+    checkIsObject(options, "{ wait: '5s', lease: '10s' }");
     checkOptions('acquire', options, true, 'tryLock');
     const result = await this.tryAcquire(name, options);
     return result.ok ? result.lock : undefined;
@@ -207,7 +215,9 @@ export class LockClient implements AsyncDisposable {
    * await using lock = await client.acquireAll(['account:7', 'account:9']);
    * ```
    */
-  acquireAll(names: readonly string[], options?: AcquireLockOptions): Promise<HeldLock> {
+  acquireAll(names: readonly string[], options?: AcquireLockOptions): Promise<HeldLock>;
+  acquireAll(names: readonly string[], options?: AcquireLockOptions, surplus?: unknown): Promise<HeldLock> {
+    warnOfFunction('acquireAll', options, surplus);
     return this.#acquiring.acquireAll('acquireAll', names, options) as Promise<HeldLock>;
   }
 
@@ -334,7 +344,9 @@ export class LockClient implements AsyncDisposable {
     skipIfRunning: boolean,
   ): Promise<OnceResult<Value>> {
     if (typeof options === 'function')
-      throw invalid('once(name, { key }, body) runs a job once: to listen for an event, use on(event, listener)');
+      throw invalid(
+        'once(name, { key }, body) needs a `key` that identifies the job, such as an order number. To listen for an event, use on(event, listener)',
+      );
     if (typeof body !== 'function') throw invalid('once(name, { key }, body) needs a function to run');
     checkJobKey(call, options?.key);
     if (options.mode === 'shared')

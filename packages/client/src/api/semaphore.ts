@@ -9,6 +9,7 @@ import { checkIsObject, functionAndOptions, shown } from './options/checks.ts';
 import type { AcquireLockOptions } from './options/lock-options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { LOCK, TRY, type TryResult } from './results.ts';
+import { warnOfFunction } from './unawaited-work.ts';
 
 /** Options of a request for permits. */
 export interface PermitOptions extends Omit<AcquireLockOptions, 'mode' | 'reentrant'> {
@@ -65,7 +66,9 @@ export class Semaphore {
    * await train(permit.slot);
    * ```
    */
-  acquire(options?: PermitOptions): Promise<HeldLock> {
+  acquire(options?: PermitOptions): Promise<HeldLock>;
+  acquire(options?: PermitOptions, surplus?: unknown): Promise<HeldLock> {
+    warnOfFunction('semaphore.acquire', options, surplus);
     return this.#request('semaphore.acquire', LOCK, options);
   }
 
@@ -73,7 +76,9 @@ export class Semaphore {
    * Tries to acquire a permit: once by default, or for as long as the `wait` option allows. Resolves like
    * `LockClient.tryAcquire`.
    */
-  tryAcquire(options?: PermitOptions): Promise<TryResult> {
+  tryAcquire(options?: PermitOptions): Promise<TryResult>;
+  tryAcquire(options?: PermitOptions, surplus?: unknown): Promise<TryResult> {
+    warnOfFunction('semaphore.tryAcquire', options, surplus);
     return this.#request('semaphore.tryAcquire', TRY, options);
   }
 

@@ -1,6 +1,7 @@
 /**
- * Warns of work that outlives the function which a lock protects. Every call that takes such a function starts it with
- * `startWork`, and passes its awaited result to `checkResult`. The checks use only arity and protocols, and never throw.
+ * Warns of work that does not run under the lock which should protect it. Every call that takes a function starts it
+ * with `startWork`, and passes its awaited result to `checkResult`. The checks use only types, arity and protocols, and
+ * never throw.
  */
 import { warnOnce } from '../protocol/index.ts';
 
@@ -94,6 +95,26 @@ function isPipedInto(value: object): boolean {
 /** An observable with `next` is also an observer, and does its work without a subscriber. */
 function isObservable(value: object): boolean {
   return 'subscribe' in value && 'pipe' in value && !('next' in value);
+}
+
+/** For each call that returns a lock, the call that runs a function under such a lock. */
+const CALLS_WITH_FUNCTION = {
+  acquire: 'withLock(name, options, fn)',
+  tryAcquire: 'withLock(name, { wait: 0 }, fn), which rejects with LOCKD_BUSY if the lock is taken',
+  tryLock: 'withLock(name, { wait: 0 }, fn), which rejects with LOCKD_BUSY if the lock is taken',
+  acquireAll: 'withAll(names, options, fn)',
+  'semaphore.acquire': 'withPermit(options, fn)',
+  'semaphore.tryAcquire': 'withPermit({ wait: 0 }, fn), which rejects with LOCKD_BUSY if no permit is free',
+} as const;
+
+/** Warns if a call that only returns a lock got a function, in the place of its options or after them. */
+export function warnOfFunction(call: keyof typeof CALLS_WITH_FUNCTION, options: unknown, surplus: unknown): void {
+  if (typeof options !== 'function' && typeof surplus !== 'function') return;
+  warnOnce(
+    'LOCKD_IGNORED_FUNCTION',
+    `\`${call}\` never runs the function that it was given, and a lock that it returns stays held until you release it. Use ${CALLS_WITH_FUNCTION[call]}`,
+    call,
+  );
 }
 
 function warnOf(mistake: keyof typeof MISTAKES, call: WorkCall, name: string): void {

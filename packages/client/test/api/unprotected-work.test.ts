@@ -16,6 +16,32 @@ async function setUp() {
   };
 }
 
+test.each([
+  ['acquire', 'a', 'withLock(name, options, fn)'],
+  ['tryAcquire', 'a', 'withLock(name, { wait: 0 }, fn)'],
+  ['tryLock', 'a', 'withLock(name, { wait: 0 }, fn)'],
+  ['acquireAll', ['a'], 'withAll(names, options, fn)'],
+] as const)('%s warns of a function after its options, and still returns the lock', async (call, name, advice) => {
+  const { world, cluster, client, warnings } = await setUp();
+  const fn = vi.fn<() => void>();
+  const untyped = client[call].bind(client) as (...args: unknown[]) => Promise<unknown>;
+  await expect(untyped(name, 5, 'no function')).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+  expect(warnings()).toEqual([]);
+  await soon(world, untyped(name, {}, fn));
+  expect(warnings()).toEqual([expect.stringContaining(`LOCKD_IGNORED_FUNCTION \`${call}\``)]);
+  expect(warnings()[0]).toContain(advice);
+  expect(cluster.holder('a')).toBeDefined();
+  expect(fn).not.toHaveBeenCalled();
+});
+
+test('a function in the place of the options is refused, with a warning that names the right call', async () => {
+  const { client, warnings } = await setUp();
+  const fn = vi.fn<() => void>() as never;
+  await expect(client.tryLock('a', fn)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+  await expect(client.semaphore('s', { limit: 2 }).acquire(fn)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+  expect(warnings()).toEqual([expect.stringContaining('Use withLock('), expect.stringContaining('Use withPermit(')]);
+});
+
 type Body = (...args: never[]) => unknown;
 type Done = () => void;
 const nothing: (...args: unknown[]) => void = () => {};
