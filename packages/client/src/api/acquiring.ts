@@ -23,6 +23,7 @@ import {
 import type { OuterCall } from './options/option-names.ts';
 import type { Tracer } from './options/tracer.ts';
 import { LOCK } from './results.ts';
+import { sharedLossOf } from './shared-loss.ts';
 import type { Shutdown } from './shutdown.ts';
 import { hasWaitSpan, withWaitSpan } from './spans.ts';
 
@@ -179,11 +180,14 @@ export class Acquiring {
       given.timeout === undefined
         ? undefined
         : new ResponseTimeout(this.#core.timers, checkDuration(given.timeout, '`timeout`', 1), onWaiting);
+    const sharedLoss = sharedLossOf(this.#core, this.#holding, wireNames, given);
     let asked = given;
     const ask = (failure?: LockdError): Promise<Answer | undefined> => {
       // Before a retry, check again whether the client is closing. `close()` cancels only pending requests, so it
       // misses an acquire that is between two attempts.
       if (failure !== undefined && !isInside && this.#shutdown.hasBegun) throw closedError('not-applied');
+      const loss = sharedLoss?.();
+      if (loss !== undefined) return this.#rejectLater(loss);
       // A retry does not steal again. Two clients that each stole the lock back after losing it would livelock.
       if (failure?.code === 'LOCKD_LOST') asked = { ...given, steal: false };
       // The list of the caller's held locks is rebuilt for each attempt, because a retry may run in a new session.
@@ -206,6 +210,7 @@ export class Acquiring {
         signal,
         isInside,
         ownHold,
+        sharedLoss,
         onWaiting: timeout?.onWaiting ?? onWaiting,
       };
       return this.#core.request(spec, answers);
@@ -214,6 +219,12 @@ export class Acquiring {
     // timeout. A steal is not retried because it may have taken effect, and neither is a re-entry, whose lock is lost.
     const isRepeatable = waitMs === 0 && timeout !== undefined && given.steal !== true && !given.reentrant;
     return isEndless || isRepeatable ? settledAs(askUntilAnswered(signal, ask, !isEndless), [given]) : ask();
+  }
+
+  /** Rejects at the end of the event loop iteration, so that a retry loop cannot starve timers and sockets. */
+  #rejectLater(error: LockdError): Promise<never> {
+    const rejected = this.#core.timers.endOfTurn().then(() => rejection(error));
+    return settledAs(rejected, []);
   }
 
   /**

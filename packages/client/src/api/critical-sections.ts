@@ -145,7 +145,7 @@ export class CriticalSections {
     // SQL query builders are thenables that do their work in `then`. `Promise.resolve` makes that call run in the
     // callback's async context too.
     const start = (): Promise<Value> => Promise.resolve(call === undefined ? body(lock) : startWork(call, body, lock));
-    return this.#holding.run(lock, start, isDeclared, HeldLock.hasBody);
+    return this.#holding.run(lock, start, isDeclared, HeldLock.isReliedOn);
   }
 
   /**
@@ -183,6 +183,21 @@ export class CriticalSections {
     this.#onEnd();
   }
 
+  /**
+   * Called when the SDK stops waiting for `work`, the callback under `lock`. Until that settles, its calls still count
+   * as made under the lock.
+   */
+  abandon(lock: HeldLock, work: Promise<unknown>): void {
+    const hold = HeldLock.holdOf(lock);
+    const onEnd = (): void => {
+      hold.hasAbandonedBody = false;
+      this.#holding.sectionEnded();
+    };
+    hold.hasAbandonedBody = true;
+    this.#holding.sectionBegan();
+    work.then(onEnd, onEnd);
+  }
+
   /** Marks the callback that runs under this lock as the leader of an election. */
   lead(lock: HeldLock): void {
     this.#leading.add(lock);
@@ -208,7 +223,7 @@ export class CriticalSections {
   othersReturned(enclosing: readonly HeldLock[]): Promise<void> {
     this.#closers ??= { locks: new Set(), done: new Deferred<void>() };
     const { locks, done } = this.#closers;
-    for (const lock of enclosing) if (HeldLock.hasBody(lock)) locks.add(lock);
+    for (const lock of enclosing) if (HeldLock.holdOf(lock).hasBody) locks.add(lock);
     this.#notifyClosers();
     return done.promise;
   }

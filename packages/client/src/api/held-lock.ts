@@ -368,9 +368,23 @@ export class HeldLock implements AsyncDisposable {
     return lock.#hold;
   }
 
-  /** @internal */
+  /** @internal Whether the lock's callback is running, even if it was abandoned. */
   static hasBody(this: void, lock: HeldLock): boolean {
-    return lock.#hold.hasBody;
+    return lock.#hold.hasBody || lock.#hold.hasAbandonedBody;
+  }
+
+  /** @internal Whether the lock is held, or was taken from a callback that is still running. */
+  static isReliedOn(this: void, lock: HeldLock): boolean {
+    const hold = lock.#hold;
+    return (hold.hasBody && !hold.isReleased) || hold.hasAbandonedBody || hold.isHeld();
+  }
+
+  /** @internal Returns why the lock was taken from its holder, if it was. The caller passes that to the application. */
+  static reportLoss(this: void, lock: HeldLock): LockLost | undefined {
+    const hold = lock.#hold;
+    const loss = hold.loss() ?? hold.lossWhileHeld ?? hold.overrunLoss;
+    if (loss !== undefined) lock.#isLossReported = true;
+    return loss;
   }
 
   /**

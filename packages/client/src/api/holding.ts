@@ -93,19 +93,20 @@ export class HoldingContext {
   }
 
   /**
-   * Runs `action` in an async context that holds `lock`. `isRunning` tells whether the callback of an enclosing lock is
-   * still running.
+   * Runs `action` in an async context that holds `lock`. Of the enclosing locks, it keeps those that `isKept` selects.
+   * Otherwise the list would grow without bound if each task starts the next one from inside its `withLock`.
    */
-  run<Value>(lock: HeldLock, action: () => Value, isDeclared = true, isRunning?: (lock: HeldLock) => boolean): Value {
+  run<Value>(
+    lock: HeldLock,
+    action: () => Value,
+    isDeclared = true,
+    isKept = (outer: HeldLock): boolean => outer.held,
+  ): Value {
     const storage = this.#storage;
     if (storage === undefined) return action();
-    // Keep only the enclosing locks that are still held, or were lost while their callback is still running. Otherwise
-    // the list would grow without bound if each task starts the next one from inside its `withLock`.
     let outer: Holding | undefined;
     if (!this.isEmpty)
-      for (const each of this.#holdings().toReversed())
-        if (each.lock.held || (each.lock.state === 'lost' && isRunning?.(each.lock) === true))
-          outer = { ...each, outer };
+      for (const each of this.#holdings().toReversed()) if (isKept(each.lock)) outer = { ...each, outer };
     return storage.run({ lock, isDeclared, outer }, action);
   }
 

@@ -61,6 +61,8 @@ export class Hold implements Deadline {
   isSignalGiven = false;
   /** Whether the SDK is running a callback under this lock, as in `withLock`. */
   hasBody = false;
+  /** Whether a scheduled function is still running, although the SDK stopped waiting for it after its `maxHold`. */
+  hasAbandonedBody = false;
 
   #lossListener: (() => void) | undefined;
   #state: State = 'granted';

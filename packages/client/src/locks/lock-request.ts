@@ -182,6 +182,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#state = 'waiting';
     this.#answerUntilMs = Number.POSITIVE_INFINITY;
     this.session.requests.set(this.seq, this);
+    const loss = this.spec.sharedLoss?.();
+    if (loss !== undefined) this.cancel(loss);
     this.spec.onWaiting?.();
     // Schedule the self-deadlock check again. That check ignores a request until the server has queued it, so the check
     // did nothing if its timer fired before this response.
@@ -206,9 +208,9 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   #take(token: number, detail: GrantDetail | null, isImmediate: boolean, isLeadersPush: boolean): void {
     this.session.requests.set(this.seq, this);
     const root = detail?.shares === undefined ? undefined : this.#rootOf(detail.shares);
-    if (detail?.shares !== undefined && root === undefined) {
-      // The lock that this request was to re-enter expired on the client while the response was in flight. The server
-      // will expire it shortly.
+    if (this.spec.sharedLoss?.() !== undefined || (root === undefined && this.isReentry)) {
+      // The lock that this request was to share has ended meanwhile. If it had ended on the server, this is a new
+      // grant, which its former holder must not get.
       this.#discard();
       this.#finish();
       this.#fail(endedEarlyError(this.spec));
@@ -353,7 +355,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (this.#isCancelled) return undefined;
     this.#noteHolder(refusal.detail?.holder);
     const isBusy = refusal.code === 'LOCKD_BUSY' || refusal.code === 'LOCKD_DEADLOCK';
-    if (isBusy && this.#answers.busy !== undefined) {
+    if (isBusy && this.#answers.busy !== undefined && this.spec.sharedLoss?.() === undefined) {
       const { holder, because, retryAfterMs } = refusal.detail ?? {};
       this.deferred.resolve(this.#answers.busy({ holder: holder && shownHolder(holder), because, retryAfterMs }));
     } else {
@@ -386,7 +388,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   override abandoned(error: LockdError): void {
     if (this.#state === 'over' || this.#state === 'held') return;
     this.#finish();
-    if (!this.#isCancelled) this.deferred.fail(error);
+    if (!this.#isCancelled) this.deferred.fail(this.spec.sharedLoss?.() ?? error);
   }
 
   // Cancelling and ending the wait.
@@ -413,8 +415,9 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.cancel(ofLock(this.spec.name, error));
   }
 
+  /** The loss of a shared lock replaces `error`, because a retry cannot succeed. */
   #fail(error: LockdError): void {
-    this.deferred.fail(ofLock(this.spec.name, error));
+    this.deferred.fail(this.spec.sharedLoss?.() ?? ofLock(this.spec.name, error));
   }
 
   #withdraw(): void {

@@ -1,6 +1,6 @@
 /** The parameters of an acquire request, and the errors with which it can fail. */
 import type { Feature } from '../calls/table.ts';
-import { finalError, LockdError, noQuorumError, type Refusal } from '../errors/errors.ts';
+import { finalError, LockdError, type LockLost, noQuorumError, type Refusal } from '../errors/errors.ts';
 import { ownName } from '../errors/shown.ts';
 import { ACQUIRE_OPTIONS, type AcquireOptions, type EndReason, LIMITS, type Outcome } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
@@ -35,6 +35,8 @@ export interface RequestSpec {
   readonly isInside: boolean;
   /** Set if an enclosing `withLock` of the caller already holds one of the requested names. */
   readonly ownHold: OwnHold | undefined;
+  /** Set if the request is meant to share a lock of its caller. Returns the loss of that lock, once it is lost. */
+  readonly sharedLoss?: (() => LockLost | undefined) | undefined;
   /** Called when the request has been queued. */
   readonly onWaiting?: (() => void) | undefined;
 }
@@ -92,7 +94,9 @@ export function rewordRefusal(
 
 /** The remedies for a self-deadlock. `isShareable` means that the request could re-enter the lock. */
 function waysOut(isShareable: boolean): string {
-  const way = isShareable ? 'pass `reentrant: true` to share its lock' : 'release the lock first';
+  const way = isShareable
+    ? 'share its lock with `reentrant: lock` or, less safely, `reentrant: true`'
+    : 'release the lock first';
   return `if the enclosing call awaits this call, ${way}; otherwise pass \`background: true\` to wait for the lock`;
 }
 

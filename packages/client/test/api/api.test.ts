@@ -256,7 +256,7 @@ describe('re-entry', () => {
     const entering = outcome(client.acquire('a', { reentrant: outer }));
     await world.advance(300);
     expect(outer.held).toBe(false);
-    expect(entering.error).toMatchObject({ code: 'LOCKD_LOST', retryable: true });
+    expect(entering.error).toMatchObject({ code: 'LOCKD_LOST', reason: 'lease-expired', retryable: false });
     expect(cluster.holder('a')).toBeUndefined();
   });
 
@@ -717,7 +717,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     await expect(connected({ prefix: 7 as never })).rejects.toThrow('`prefix` must be a string, not number');
   });
 
-  test('the LOCKD_SELF_DEADLOCK error suggests `reentrant: true`', async () => {
+  test('the LOCKD_SELF_DEADLOCK error suggests `reentrant: lock` first', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'acquire') return false;
@@ -726,7 +726,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     };
     const inner = outcome(client.acquire('a'));
     await world.settle();
-    expect(inner.error).toMatchObject({ message: expect.stringMatching(/`reentrant: true`/) });
+    expect(inner.error).toMatchObject({ message: expect.stringMatching(/`reentrant: lock`.*`reentrant: true`/) });
   });
 
   test('API calls with a missing or invalid name, limit, lease or key fail with a message that names the problem', async () => {

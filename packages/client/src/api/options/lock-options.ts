@@ -68,9 +68,13 @@ export interface AcquireLockOptions {
    */
   readonly lockDelay?: Duration | undefined;
   /**
-   * Re-enters a lock that the caller already holds, instead of waiting for it. Pass the `HeldLock` to re-enter. In
-   * Node.js, you can instead pass `true` inside a `withLock` callback for the same name. Each acquire is released
-   * separately, and the last release frees the lock.
+   * Re-enters a lock that the caller already holds, instead of waiting for it. Pass that lock, as in
+   * `{ reentrant: lock }`: the call gets the same fencing token, or rejects if the lock is lost or released. Each
+   * acquire is released separately, and the last release frees the lock. Parallel re-entries run together.
+   *
+   * In Node.js, `true` selects the lock of an enclosing callback for the same name, and rejects with its `LockLost`
+   * while that callback runs. Without such a lock, it takes a new one. That also happens in a timer or a branch of
+   * `Promise.all` that outlives the callback, and the new fencing token does not protect what was read before.
    *
    * A `lease` or `maxHold` passed to the inner (re-entering) acquire applies to that acquire only. If both acquires
    * set `minHold` or `lockDelay`, the longer value applies. The `minHold` of the inner acquire counts from the time of

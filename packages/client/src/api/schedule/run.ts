@@ -71,9 +71,14 @@ async function callFunction(schedule: Schedule, lock: HeldLock, run: Run): Promi
     if (shutdown.hasBegun) throw closedError('not-applied');
     lock.assertHeld();
     const tick = Object.assign(lock, { scheduledAt: dateOf(run.scheduledAt) });
-    value = await sections.jobs.run({ call: 'schedule', key: tick.scheduledAt.toISOString() }, [], lock, () =>
-      Promise.race([startWork('schedule', body, tick), abandoned.promise.then(() => hold.signal.throwIfAborted())]),
-    );
+    value = await sections.jobs.run({ call: 'schedule', key: tick.scheduledAt.toISOString() }, [], lock, () => {
+      const work = Promise.resolve(startWork('schedule', body, tick));
+      const abandon = (): void => {
+        sections.abandon(lock, work);
+        hold.signal.throwIfAborted();
+      };
+      return Promise.race([work, abandoned.promise.then(abandon)]);
+    });
   } catch (thrown) {
     error = thrown;
     outcome = lock.signal.aborted || (shutdown.hasBegun && isOfClose(thrown)) ? 'interrupted' : 'failed';

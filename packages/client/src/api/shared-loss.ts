@@ -1,0 +1,40 @@
+/**
+ * A call that would share a lock of its caller also shares the loss of that lock. A new grant would give the former
+ * holder a larger fencing token, with which it could write what it read before the loss.
+ */
+import type { RequestHost } from '../locks/request-host.ts';
+import type { RequestSpec } from '../locks/request-spec.ts';
+import { HeldLock } from './held-lock.ts';
+import type { HoldingContext } from './holding.ts';
+import type { AcquireLockOptions } from './options/lock-options.ts';
+
+/** Returns the `sharedLoss` of a call that is made now, or undefined if the call shares no lock. */
+export function sharedLossOf(
+  host: RequestHost,
+  holding: HoldingContext,
+  wireNames: RequestSpec['wireNames'],
+  { reentrant, background, mode }: AcquireLockOptions,
+): RequestSpec['sharedLoss'] {
+  if (typeof wireNames !== 'string' || !(reentrant || (mode === 'shared' && background !== true))) return undefined;
+  const candidates =
+    reentrant instanceof HeldLock
+      ? [reentrant].filter((lock) => lock.state === 'lost' || HeldLock.isReliedOn(lock))
+      : holding.locks().filter(HeldLock.isReliedOn);
+  const locks = candidates.filter((lock) => {
+    const hold = HeldLock.holdOf(lock);
+    return hold.host === host && hold.isOn(wireNames) && (Boolean(reentrant) || hold.isShared);
+  });
+  if (locks.length === 0) return undefined;
+  // A function may have taken its lost lock again, with a plain call. Calls under the new lock share only that one.
+  const intact = locks.filter(isIntact);
+  const shared = intact.length > 0 ? intact : locks;
+  return () => {
+    if (shared.some(isIntact)) return undefined;
+    // A closed client rejects the call with LOCKD_CLOSED.
+    return shared.map(HeldLock.reportLoss).find((loss) => loss !== undefined && loss.reason !== 'client-closed');
+  };
+}
+
+function isIntact(lock: HeldLock): boolean {
+  return lock.held && !HeldLock.holdOf(lock).hasAbandonedBody;
+}
