@@ -21,6 +21,8 @@ export interface LeaseTable {
    * Calls `visit` for the current deadlines, a few in each iteration step. Log entries may be applied between steps.
    */
   deadlines(visit: DeadlineVisitor): Iterator<void>;
+  mayHideExtend(lock: number): boolean;
+  restampOf(lock: number): Command | undefined;
   readonly hasWorkLeft: boolean;
   /**
    * Whether any `once` completion records exist. They may last up to a year, longer than any leader, so leaders record
@@ -86,7 +88,7 @@ export interface SessionLease {
 /**
  * An entry of a deadline heap. A session has one entry, which renewals do not move: it is reinserted when it is due.
  */
-export type Deadline = SessionDeadline | GrantDeadline;
+export type Deadline = SessionDeadline | GrantDeadline | Restamp;
 
 export interface SessionDeadline {
   readonly kind: 'session';
@@ -101,6 +103,13 @@ export interface GrantDeadline {
   readonly handle: number;
   readonly key: string;
   readonly generation: number;
+}
+
+/** A new leader's task to propose `LeaseTable.restampOf` for a keyed lock. It is due at once. */
+export interface Restamp {
+  readonly kind: 'restamp';
+  readonly dueMs: number;
+  readonly lock: number;
 }
 
 /** A command that the leader must either propose to Raft at once, or pass to `LeaseManager.withdraw`. */

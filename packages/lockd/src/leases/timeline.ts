@@ -131,7 +131,7 @@ export class Timeline implements DeadlineStarts {
   ): number {
     if (kind === 'wait') return this.#requestedMs(session, handle, generation) + this.#offsetMs;
     const startMs = (kind === 'once' ? this.minutes : this.steps).startOf(since);
-    if (!isExtendedKeyed(kind, handle, generation)) return startMs + this.#offsetMs;
+    if (kind !== 'lease' || !this.#table.mayHideExtend(session)) return startMs + this.#offsetMs;
     // An extend that is shorter than the remaining lease leaves no start time in the lock table. Its client still
     // relies on the grace period for clock drift, so the lease must not end sooner than one full grace period after the
     // last extend.
@@ -177,11 +177,6 @@ export class Timeline implements DeadlineStarts {
   #list(session: number): void {
     if (this.#heardMs.size < MAX_LISTED && !this.#heardMs.has(session)) this.#heardMs.set(session, this.untilMs);
   }
-}
-
-/** Whether the deadline is the lease of a keyed lock that may have been extended. */
-export function isExtendedKeyed(kind: DeadlineKind, handle: number, generation: number): boolean {
-  return kind === 'lease' && handle === KEYED_HANDLE && generation > 0;
 }
 
 function requestKey(session: number, handle: number, generation: number): string {

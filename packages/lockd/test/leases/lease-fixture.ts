@@ -38,6 +38,8 @@ export class LeaseNode {
       sessionEnded: (session) => leases.sessionEnded(session),
       deadlineStarted: (kind, session, handle, key, lengthMs, generation) =>
         leases.deadlineStarted(kind, session, handle, key, lengthMs, generation, this.nowMs),
+      keyedExtended: (lock, name, lengthMs, restMs, generation) =>
+        leases.keyedExtended(lock, name, lengthMs, restMs, generation, this.nowMs),
       deadlineEnded: (kind, session, handle) => leases.deadlineEnded(kind, session, handle),
     };
   }

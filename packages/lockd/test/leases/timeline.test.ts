@@ -28,6 +28,7 @@ function continued(earlier: ServingRecord | undefined, at = AT) {
     steps: 10,
     minutes: 1,
     isAlive: (session) => !ended.has(session),
+    mayHideExtend: (lock) => lock === 2,
     deadlineStands: (kind, session, handle) =>
       !ended.has(session) && kind === (handle === KEYED_HANDLE ? 'lease' : 'wait'),
   };
@@ -40,7 +41,7 @@ describe('the start of a deadline after a restart', () => {
     ['an unlisted wait: the end of serving', ['wait', 1, 5, 1, 1000, 0], 90_000],
     ['a lease: two steps after its stamp', ['lease', 1, 5, 1, 1000, 3], 10_100],
     ['a completion: two minutes after its stamp', ['once', 0, KEYED_HANDLE, 1, 1000, 1], 180_200],
-    ['a keyed lease: like any lease', ['lease', 2, KEYED_HANDLE, 0, 1000, 3], 10_100],
+    ['a keyed lease that hides no extend: like any lease', ['lease', 3, KEYED_HANDLE, 1, 1000, 3], 10_100],
     ['an extended keyed lease: late enough to outlast the extend', ['lease', 2, KEYED_HANDLE, 1, 1000, 3], 79_000],
   ])('of %s', (_, deadline, expectedMs) => {
     const { timeline } = continued(EARLIER);

@@ -1,9 +1,9 @@
-import { MODE } from '../commands/definitions.ts';
+import { type Command, MODE, OP } from '../commands/definitions.ts';
 import { dropCompletion, restMs as restOfCompletion } from '../state/completions.ts';
 import { FLAG, type LockRequest, limitOf, NO_EXPIRY_MS, partsOf } from '../state/lock-request.ts';
 import type { DeadlineKind } from '../state/sink.ts';
 import type { TableState } from '../state/state.ts';
-import { restMs, restOfLeaseMs } from '../state/steps.ts';
+import { restMs, restOfLeaseMs, restWithinGraceMs, STEP_MS, UNCERTAIN_STEPS } from '../state/steps.ts';
 import { endHold, endPending, endWaiting, RESERVE, reserveGeneration } from './grants.ts';
 
 /** Maximum number of waiters per lock that `mayBlockOthers` examines. */
@@ -200,17 +200,42 @@ function visitReservations(state: TableState, request: LockRequest, visit: Deadl
   }
 }
 
+/**
+ * Whether a client may rely on an extend of this keyed lock that the age of its lease does not show. An extend stores no
+ * start time if the remaining lease exceeds it by `UNCERTAIN_STEPS`, and within the grace a seventh always seems to
+ * remain (see `restOfLeaseMs`). The Redis adapter's locks have no key, and each of their extends stores a start time.
+ */
+export function mayHideExtend(state: TableState, id: number): boolean {
+  const lock = state.keyedLocks.get(id);
+  const extra = lock?.request?.extra;
+  if (extra === undefined || lock?.key === '') return false;
+  return extra.generation > 0 && extra.leaseMs / 7 > UNCERTAIN_STEPS * STEP_MS;
+}
+
+/**
+ * Returns the extend that turns the last seventh of such a lease into a lease of its own, which ages. Otherwise every
+ * new leader would restart that seventh. Undefined unless the lease is within its grace. No request has the attempt 0.
+ */
+export function restampOf(state: TableState, id: number): Command | undefined {
+  const lock = state.keyedLocks.get(id);
+  const extra = lock?.request?.extra;
+  if (lock === undefined || extra === undefined || !mayHideExtend(state, id)) return undefined;
+  if (restMs(state, extra.leaseMs, extra.countedStep) > 0) return undefined;
+  return [OP.keyedExtend, lock.key, 0, restOfLeaseMs(state, extra.leaseMs, extra.countedStep)];
+}
+
 function visitHold(state: TableState, request: LockRequest, visit: DeadlineVisitor): void {
   const extra = request.extra;
   if (extra === undefined || extra.root !== undefined) return;
   const session = request.session.id;
   const name = request.name;
   if (extra.leaseMs > 0) {
-    const leftMs = restOfLeaseMs(state, extra.leaseMs, extra.countedStep);
+    const restOf = mayHideExtend(state, session) ? restOfLeaseMs : restWithinGraceMs;
+    const leftMs = restOf(state, extra.leaseMs, extra.countedStep);
     visit('lease', session, request.handle, name, leftMs, extra.generation, extra.leaseMs, extra.countedStep);
   }
   if (extra.maxHoldMs > 0) {
-    const leftMs = restOfLeaseMs(state, extra.maxHoldMs, extra.grantedStep);
+    const leftMs = restWithinGraceMs(state, extra.maxHoldMs, extra.grantedStep);
     visit('max-hold', session, request.handle, name, leftMs, 0, extra.maxHoldMs, extra.grantedStep);
   }
 }

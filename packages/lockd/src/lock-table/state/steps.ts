@@ -19,6 +19,14 @@ export const UNCERTAIN_STEPS = 2;
  * have had a clock that ran a twelfth too fast. So only 6/7 of the recorded time is deducted from the lease, and the
  * next leader's grace period (`withGrace`) covers the remaining drift.
  */
+export function restWithinGraceMs(state: TableState, lengthMs: number, since: number): number {
+  return Math.max(0, Math.ceil(lengthMs - (ageMs(state, since) * 6) / 7));
+}
+
+/**
+ * Like `restWithinGraceMs`, but deducts no time beyond the nominal length, so a seventh of the lease always remains.
+ * Commands must use this one, because its results are part of the replicated state.
+ */
 export function restOfLeaseMs(state: TableState, lengthMs: number, since: number): number {
   return Math.ceil(lengthMs - ((lengthMs - restMs(state, lengthMs, since)) * 6) / 7);
 }
@@ -28,8 +36,11 @@ export function restOfLeaseMs(state: TableState, lengthMs: number, since: number
  * (`state.steps`) was `since`. The result is never too small, but may be some seconds too large.
  */
 export function restMs(state: TableState, lengthMs: number, since: number): number {
-  const ageMs = Math.max(0, state.steps - since - UNCERTAIN_STEPS) * STEP_MS;
-  return Math.max(0, lengthMs - ageMs);
+  return Math.max(0, lengthMs - ageMs(state, since));
+}
+
+function ageMs(state: TableState, since: number): number {
+  return Math.max(0, state.steps - since - UNCERTAIN_STEPS) * STEP_MS;
 }
 
 /**
