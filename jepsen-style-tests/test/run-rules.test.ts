@@ -399,7 +399,15 @@ describe('bounds for lock options and steals', () => {
     line({ op: 'expire', call: 30 * s }),
   ];
 
-  test('the lock expiry checker fails if a lock is held for longer than maxHold, counted from the latest leader change', () => {
+  test.each(['lease', 'maxHold'])('the lock expiry checker counts a %s from its grant, across leaders', (option) => {
+    const leadersSinceNs = [20 * s, 40 * s, 55 * s];
+    const outcomeAt = (atNs: number, exemptions: { fromNs: number; toNs: number }[] = []) =>
+      checkExpiryBound(history({ [option]: 60 * s }, lost, atNs), { ...options, leadersSinceNs, exemptions }).outcome;
+    expect([outcomeAt(73 * s), outcomeAt(74 * s)]).toEqual(['pass', 'fail']);
+    expect(outcomeAt(88 * s, [{ fromNs: 30 * s, toNs: 40 * s }])).toBe('pass');
+  });
+
+  test('the lock expiry checker fails if a lock is held for longer than maxHold and the time that a leader change loses', () => {
     expect(checkExpiryBound(history({ maxHold: 1 * s }, lost, 4 * s), options).outcome).toBe('pass');
     expect(checkExpiryBound(history({ maxHold: 1 * s }, lost, 4.2 * s), options).outcome).toBe('fail');
     expect(

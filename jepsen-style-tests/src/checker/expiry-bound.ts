@@ -7,7 +7,7 @@ import type { Verdict } from './verdict.ts';
 
 export interface ExpiryBoundOptions {
   readonly ttlNs: number;
-  /** When each leader was first observed. A new leader restarts every TTL and lease at its full length. */
+  /** When each leader was first observed. A new leader restarts the TTL of every session. */
   readonly leadersSinceNs: readonly number[];
   /** Faults that may delay the service, or the answer to a client. */
   readonly exemptions: readonly Exemption[];
@@ -23,13 +23,18 @@ const BY_BROKEN_NODES_NS = 5e9;
 /** A request without a response counts as ended after this time, because its client has died. */
 const UNANSWERED_NS = 30e9;
 
+/** The start of a deadline is known to later leaders only this precisely. */
+export const UNCERTAIN_AGE_NS = 4e9;
+/** A leader records the time every 2 s, on a clock that may be slow. The rest is lost with the leader. */
+const LOST_PER_LEADER_NS = 2.2e9;
+
 type Grant = ReturnType<typeof grantsOf>[number];
 
 /**
  * Checks that a lock comes free in time when a deadline ends its grant, so that the next waiter is granted it. The
  * deadline is the grant's own lease or `maxHold`. A grant without these ends within the TTL after the last renewal of a
- * holder that died or was frozen. `minHold` and `lockDelay` may keep the name reserved for longer. If the leader
- * changed later, each deadline counts from that change.
+ * holder that died or was frozen. `minHold` and `lockDelay` may keep the name reserved for longer. Only a session's
+ * TTL counts from the last leader change.
  */
 export function checkExpiryBound(lines: readonly HistoryLine[], options: ExpiryBoundOptions): Verdict {
   const slackNs = options.slackNs ?? 2e9;
@@ -83,12 +88,13 @@ function latestFreeNs(
   expire: HistoryLine,
   release: HistoryLine | undefined,
   untilNs: number,
-  { ttlNs, leadersSinceNs }: ExpiryBoundOptions,
+  options: ExpiryBoundOptions,
 ): number | undefined {
+  const { ttlNs, leadersSinceNs } = options;
   const leaderNs = Math.max(0, ...leadersSinceNs.filter((atNs) => atNs <= untilNs));
   // The lock may be granted long after the request. The response is the only upper bound on the time of the grant, so
-  // deadlines are counted from the response, or from a later leader change.
-  const after = (lengthNs: number): number => Math.max(grant.return, leaderNs) + lengthNs;
+  // deadlines are counted from the response.
+  const after = (lengthNs: number, startNs = grant.return): number => latestEndNs(startNs, lengthNs, untilNs, options);
   // Decide whether the holder really released the lock. The SDK also sends a release as cleanup after it has lost a
   // lock. That release does not count, so the lock must still become free by its expiry deadline.
   const isGivenBack = release !== undefined && (release.result !== 'unknown' || expire.told === undefined);
@@ -99,9 +105,31 @@ function latestFreeNs(
   }
   // The grant ends at its own lease or `maxHold`, whichever is first. A grant with neither ends with its session.
   const own = [
-    ...(grant.lease === undefined ? [] : [Math.max(after(grant.lease), expire.latest ?? 0)]),
+    ...(grant.lease === undefined
+      ? []
+      : [after(grant.lease, Math.max(grant.return, (expire.latest ?? 0) - grant.lease))]),
     ...(grant.maxHold === undefined ? [] : [after(grant.maxHold)]),
   ];
   const endNs = own.length === 0 ? Math.max(expire.call, leaderNs + ttlNs) : Math.min(...own);
-  return Math.max(endNs, grant.minHold === undefined ? 0 : after(grant.minHold)) + (grant.lockDelay ?? 0);
+  const heldNs = Math.max(endNs, grant.minHold === undefined ? 0 : after(grant.minHold));
+  return grant.lockDelay === undefined ? heldNs : after(grant.lockDelay, heldNs);
+}
+
+/**
+ * The latest end of a period that ages in the log, given the leaders up to `untilNs`. Each change loses seconds of its
+ * age, and the time of faults, in which there may be no leader. No leader waits longer than the whole period.
+ */
+export function latestEndNs(
+  startNs: number,
+  lengthNs: number,
+  untilNs: number,
+  { leadersSinceNs, exemptions }: Pick<ExpiryBoundOptions, 'leadersSinceNs' | 'exemptions'>,
+): number {
+  const changesNs = leadersSinceNs.filter((atNs) => atNs > startNs && atNs <= untilNs);
+  const lastNs = Math.max(startNs, ...changesNs);
+  const faultsNs = exemptions
+    .filter(({ client }) => client === undefined)
+    .reduce((sum, { fromNs, toNs }) => sum + Math.max(0, Math.min(toNs, untilNs) - Math.max(fromNs, startNs)), 0);
+  const lostNs = UNCERTAIN_AGE_NS + changesNs.length * LOST_PER_LEADER_NS + faultsNs;
+  return Math.min(startNs + lostNs, lastNs) + lengthNs;
 }

@@ -5,7 +5,7 @@ import { Outline } from './outline.ts';
 import { bugNamed } from './planted/bugs.ts';
 import { FAULTS } from './raft/faults.ts';
 import { cleanSeeds, type RangeOutcome, runRange } from './range.ts';
-import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from './service/restores/fault.ts';
+import { NAMED_RUNS } from './service/named-runs.ts';
 import { reportShrunk } from './shrink-report.ts';
 import type { SimulationRequest, SimulationResult, WorldName } from './simulation.ts';
 import { simulate } from './worlds.ts';
@@ -27,7 +27,7 @@ export async function run(asked: Options): Promise<number> {
     process.stderr.write(`${complaint}\n`);
     return 2;
   }
-  const isOfService = options.faults?.some((fault) => fault === CLUSTER_RESTORED || fault === OPERATOR_MISTAKE);
+  const isOfService = options.faults?.some((fault) => NAMED_RUNS.includes(fault));
   const worlds = worldsOf(options, isOfService ? 'service' : shownBy?.world);
   if (options.from !== options.to) return runMany(options, worlds, print);
   if (options.show !== 'hashes') print(`seed ${options.from}`);
@@ -44,14 +44,7 @@ async function complaintAbout(faults: readonly string[]): Promise<string | undef
   const { SERVICE_FAULTS } = await import('./service/nemesis.ts');
   const { EMBEDDED_FAULTS } = await import('./embedded/scenarios.ts');
   const { KUBERNETES_FAULTS } = await import('./kubernetes/scenarios.ts');
-  const kinds = new Set([
-    ...FAULTS,
-    ...SERVICE_FAULTS,
-    ...EMBEDDED_FAULTS,
-    ...KUBERNETES_FAULTS,
-    CLUSTER_RESTORED,
-    OPERATOR_MISTAKE,
-  ]);
+  const kinds = new Set([...FAULTS, ...SERVICE_FAULTS, ...EMBEDDED_FAULTS, ...KUBERNETES_FAULTS, ...NAMED_RUNS]);
   const unknown = faults.find((fault) => !kinds.has(fault));
   if (unknown === undefined) return undefined;
   return `--fault: there is no ${JSON.stringify(unknown)}. Kinds: ${[...kinds].sort().join(', ')}`;

@@ -1,4 +1,4 @@
-import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from './service/restores/fault.ts';
+import { CLUSTER_RESTORED, LONG_LEASES, OPERATOR_MISTAKE } from './service/named-runs.ts';
 import type { Simulate } from './simulation.ts';
 
 /**
@@ -25,6 +25,10 @@ export const simulate: Simulate = async (request, print) => {
   if (request.faults?.includes(OPERATOR_MISTAKE)) {
     const { simulateMistakes } = await import('./service/restores/mistake-simulation.ts');
     return simulateMistakes(request, print);
+  }
+  if (request.faults?.includes(LONG_LEASES)) {
+    const { simulateLongLeases } = await import('./service/long-leases.ts');
+    return simulateLongLeases(request, print);
   }
   const { simulateService } = await import('./service/simulation.ts');
   return simulateService(request, print);

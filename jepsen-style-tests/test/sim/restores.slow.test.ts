@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from '../../src/sim/service/restores/fault.ts';
+import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from '../../src/sim/service/named-runs.ts';
 import { simulateMistakes } from '../../src/sim/service/restores/mistake-simulation.ts';
 import { simulateRestores } from '../../src/sim/service/restores/simulation.ts';
 import type { SimulationResult } from '../../src/sim/simulation.ts';

@@ -9,6 +9,7 @@ import { drawCore, NOT_JUDGED } from '../raft/core.ts';
 import { describe } from '../raft/member.ts';
 import type { InjectedFault, Limits, Print, SimulationRequest, SimulationResult } from '../simulation.ts';
 import type { Counters } from '../world/counters.ts';
+import { FencedAccount } from '../world/fenced-account.ts';
 import { Founding } from '../world/founding.ts';
 import { activeNoise, limited } from '../world/noise.ts';
 import { type Run, type RunParts, runOnce } from '../world/run.ts';
@@ -142,6 +143,7 @@ class ServiceSimulation implements Run {
     const kinds = lanes.sample(LANE_NAMES, lanes.between(3, LANE_NAMES.length));
     const latches = new LatchBook();
     const keyedClaims = new KeyedClaims();
+    const account = new FencedAccount('account');
     const endpoints = all.map(clientUrlOf);
     this.#clients = Array.from(
       { length: profile.clients },
@@ -157,6 +159,7 @@ class ServiceSimulation implements Run {
           endpoints,
           latches,
           keyedClaims,
+          account,
           level: () => this.#truth.table.level,
           truth: this.#truth,
           onReceived: (client) => this.#beliefs.received(client),

@@ -1,4 +1,4 @@
-import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from '../../service/restores/fault.ts';
+import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from '../../service/named-runs.ts';
 import type { PlantedBug } from '../planted-bug.ts';
 
 const faults = [CLUSTER_RESTORED];

@@ -17,6 +17,12 @@ export const THEFT_NOT_TOLD: PlantedBug = {
 /** Bugs in how a client tracks which locks it holds. */
 export const SDK_BUGS: readonly PlantedBug[] = [
   {
+    name: 'reentry-after-loss',
+    what: 'a re-entry under a lost lock gets a new fencing token',
+    edits: [{ module: 'client/dist/api/shared-loss', find: 'if (locks.length === 0)', replace: 'if (true)' }],
+    shownBy: { world: 'service', seed: 8, limits: { untilMs: 20_000 } },
+  },
+  {
     name: 'lease-counted-from-answer',
     what: 'the SDK counts its lease from the acknowledgement of a renewal, not from its sending',
     edits: [

@@ -3,6 +3,7 @@
  * it in `surface.ts`. A call that takes a lock must go through `underLock`, which reports it to the checks.
  */
 import { type HeldLock, LockdError, LockLost } from '@lockd/client';
+import { DEPOSIT_PATHS } from '../../world/fenced-account.ts';
 import { Violation } from '../../world/violation.ts';
 import * as OPTIONS from './options.ts';
 import type { Step } from './program.ts';
@@ -518,6 +519,63 @@ const UNDER_A_LOCK = {
   throw: call({ weight: 1, args: {}, options: {}, needsLock: true, run: () => Promise.reject(THROWN) }),
 };
 
+/** The steps on the fenced account. Only `deposit` is generated, so that each lock covers one read and one write. */
+const DEPOSITS = {
+  /**
+   * Reads the balance under the lock of the call `outer`, works for `ms`, and writes it under the lock of a nested call.
+   * Meanwhile, another client deposits with the options `rival`.
+   */
+  deposit: call({
+    weight: 3,
+    args: {
+      outer: ['withLock', 'withAll', 'once', 'elect', 'schedule'],
+      path: DEPOSIT_PATHS,
+      ms: [300, 0, 1500, 7000],
+      rival: [{ steal: true }, { wait: 6000 }, false],
+    },
+    options: { lease: OPTIONS.ACQUIRE.lease, maxHold: OPTIONS.SCHEDULE.maxHold },
+    run(scope, { outer, path, ms, rival, options = {} }) {
+      const under = (name: string, given: object, inner: Step): Step => {
+        return { call: 'withLock', name, workMs: 0, options: given, body: [inner] };
+      };
+      const isImplicit = path !== 'reentrant: lock' && scope.actor.options.trackHolding !== false;
+      let write: Step = { call: 'writeBalance' };
+      if (path !== 'direct') write = under('account', { reentrant: isImplicit || 'enclosing' }, write);
+      if (path === 'two deep' && isImplicit) write = under('ledger', { mode: 'shared' }, write);
+      const body = [{ call: 'readBalance', rival }, { call: 'sleep', ms }, write];
+      const own = {
+        withLock: { options },
+        withAll: { options, names: ['account', 'statement'] },
+        once: { options, key: `${scope.actor.name} at ${scope.stage.nowMs()}` },
+        elect: {},
+        schedule: { options: { maxHold: options.maxHold }, forMs: 1200 },
+      };
+      return scope.run(scope, [{ call: outer, name: 'account', workMs: 0, body, ...own[outer] }]);
+    },
+  }),
+  readBalance: call({
+    weight: 0,
+    args: { rival: [false, {}] },
+    options: {},
+    async run({ stage, actor, grants }, { rival }) {
+      const grant = grants[0] as Grant;
+      grant.balance = stage.accountOf?.(grant).read(grant.view.token);
+      const step = { call: 'deposit', outer: 'withLock', path: 'direct', ms: 0, rival: false };
+      if (rival !== false) stage.startElsewhere?.(actor, { ...step, options: rival });
+    },
+  }),
+  writeBalance: call({
+    weight: 0,
+    args: {},
+    options: {},
+    async run({ stage, grants }) {
+      const grant = grants[0] as Grant;
+      const balance = grants.find((each) => each.balance !== undefined)?.balance;
+      if (balance !== undefined) stage.accountOf?.(grant).write(grant.view.token, balance);
+    },
+  }),
+};
+
 const OTHERS = {
   /**
    * Runs a `once` or cron job inside `withLock()`, or while the client is the elected leader. While the job runs,
@@ -740,7 +798,7 @@ const OTHERS = {
   }),
 };
 
-export const CALLS = { ...LOCKS, ...UNDER_A_LOCK, ...OTHERS };
+export const CALLS = { ...LOCKS, ...UNDER_A_LOCK, ...DEPOSITS, ...OTHERS };
 
 /** Runs steps in order. A step that fails does not stop the next one, except for `throw`, which ends the body. */
 export async function runSteps(scope: Scope, steps: readonly Step[] = []): Promise<void> {

@@ -22,6 +22,7 @@ const CENTRAL: ReadonlySet<string> = new Set([
   'contend',
   'once',
   'enclosedJob',
+  'deposit',
   'mode',
   'steal',
 ]);

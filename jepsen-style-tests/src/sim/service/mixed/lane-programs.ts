@@ -3,6 +3,7 @@
  * advance.
  */
 import { type HeldLock, LockdError } from '@lockd/client';
+import { DEPOSIT_PATHS, deposit } from '../../world/fenced-account.ts';
 import { Violation } from '../../world/violation.ts';
 import type { MixedLane } from './mixed-lane.ts';
 
@@ -106,6 +107,18 @@ const once: Program = async (lane) => {
     if (start !== undefined) report({ type: 'once', key, start, end, completed: isCompleted ? end : null });
   }
 };
+
+/** Deposits into the fenced account. Some holders work past their lease, and some steal the lock. */
+const fencedDeposit: Program = async (lane) => {
+  const { client, random, time, stop, account } = lane.around;
+  await deposit(client, account, {
+    path: random.pick(DEPOSIT_PATHS),
+    options: { wait: 4000, ...random.pick([{}, {}, { lease: 600 }, { maxHold: 600 }, { steal: true }]) },
+    work: (lock) => lane.within(lock, () => time.sleep(random.pick([0, 20, 200, 1500]), stop)),
+  });
+};
+
+export const ACCOUNT_PROGRAM: NamedProgram = ['deposit', fencedDeposit];
 
 export const RING_PROGRAM: NamedProgram = ['names in any order', inAnyOrder];
 

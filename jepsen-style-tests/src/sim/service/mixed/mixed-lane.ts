@@ -3,6 +3,7 @@ import type { Time } from '../../../clock.ts';
 import type { Random } from '../../../random.ts';
 import type { WorkerReport } from '../../../workload/messages.ts';
 import type { Counters } from '../../world/counters.ts';
+import type { FencedAccount } from '../../world/fenced-account.ts';
 import type { Belief } from '../belief.ts';
 import type { KeyedClaims } from './keyed-claims.ts';
 import type { LatchBook } from './latch-book.ts';
@@ -17,6 +18,7 @@ export interface MixedSurroundings {
   readonly counters: Counters;
   readonly latches: LatchBook;
   readonly keyedClaims: KeyedClaims;
+  readonly account: FencedAccount;
   /** Returns the cluster's current feature level. */
   readonly level: () => number;
 }

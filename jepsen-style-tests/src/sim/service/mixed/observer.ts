@@ -60,6 +60,8 @@ export class Observer implements Witness {
    * `once` or cron jobs whose callback ended after an enclosing lock was lost. They must not be recorded as complete.
    */
   readonly #orphanedJobs = new Set<Request>();
+  /** The requests that had a lock to re-enter when they were made, whether it was held or lost. */
+  readonly #reentries = new Set<Request>();
   /** For each closing client, the latest time at which the drain of its `close()` ends. */
   readonly #drainEndsMs = new Map<Actor, number>();
   /** Clients whose `close({ drain })` may interrupt a job, because one of the documented exceptions applies. */
@@ -97,6 +99,7 @@ export class Observer implements Witness {
     this.#event(`${describe(request)} is asked`);
     this.#requests.set(request, Number.POSITIVE_INFINITY);
     this.#waiting.add(request);
+    if (this.#isReentry(request)) this.#reentries.add(request);
     if (request.key !== undefined) {
       const around = request.enclosing.map((grant) => this.#seen.get(grant) as Seen);
       this.#aroundJobs.set(
@@ -146,6 +149,8 @@ export class Observer implements Witness {
       abandonedMs: undefined,
     };
     this.#seen.set(grant, seen);
+    if (this.#reentries.has(request) && seen.root === undefined)
+      throw new Violation('a re-entry is never a new grant', `${describe(request)} gets the token ${view.token}`);
     this.#check(seen, request.askedMs);
   }
 
@@ -349,6 +354,15 @@ export class Observer implements Witness {
 
   #runsOf(job: string): [JobRun, { recordedMs?: number }][] {
     return [...this.#runs].filter(([run]) => jobOf(run.grant.request, run.key) === job);
+  }
+
+  #isReentry({ options: { reentrant }, enclosing, names }: Request): boolean {
+    const isReliedOn = (grant: Grant): boolean =>
+      grant.request.isTracked &&
+      grant.request.names.includes(names[0] as string) &&
+      grant.lock?.state !== 'released' &&
+      this.#seen.get(grant)?.isInBody === true;
+    return reentrant === 'enclosing' || (reentrant === true && enclosing.some(isReliedOn));
   }
 
   #rootOf({ request, lock }: Grant): Seen | undefined {

@@ -225,12 +225,15 @@ export function asTick(
       }
     };
     const wanted: Wanted = { names: [step.name], style: 'body', askedMs, around };
-    return underLock(
+    const running = underLock(
       { ...caller, grants: [], jobs: [] },
       { ...step, key, options: maxHold === undefined ? {} : { maxHold } },
       wanted,
       ({ body }) => body(tick),
     );
+    // The SDK stops waiting for a function that outlasts its `maxHold`, but its remaining steps must be checked too.
+    stage.spawn(running.catch(() => {}));
+    return running;
   };
 }
 

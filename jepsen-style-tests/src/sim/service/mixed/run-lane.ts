@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { LockdError } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
 import { KEYED_PROGRAMS } from './keyed-lane.ts';
-import { PROGRAMS, RING_PROGRAM } from './lane-programs.ts';
+import { ACCOUNT_PROGRAM, PROGRAMS, RING_PROGRAM } from './lane-programs.ts';
 import { LaneStage } from './lane-stage.ts';
 import type { MixedLane } from './mixed-lane.ts';
 
@@ -35,7 +35,8 @@ export async function runLane(lane: MixedLane): Promise<void> {
   // Lift the listener limit of the stop signal, because every sleep of every nested step listens to it.
   setMaxListeners(0, lane.around.stop);
   const generated = Array.from({ length: GENERATED_AT_ONCE }, () => runGenerated(lane));
-  await Promise.all([runFixed(lane, pickFixed), runFixed(lane, pickKeyed), ...generated]);
+  const fixed = [pickFixed, pickKeyed, () => ACCOUNT_PROGRAM].map((pick) => runFixed(lane, pick));
+  await Promise.all([...fixed, ...generated]);
 }
 
 async function runGenerated(lane: MixedLane): Promise<void> {

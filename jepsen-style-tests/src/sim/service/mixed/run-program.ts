@@ -2,13 +2,14 @@
 import { AsyncResource } from 'node:async_hooks';
 import { type ConnectOptions, type LockClient, LockdError } from '@lockd/client';
 import { LATEST_LEVEL, type OpenTestCluster, TestCluster } from 'lockd/service';
+import { FencedAccount } from '../../world/fenced-account.ts';
 import { Violation } from '../../world/violation.ts';
 import { runSteps } from './calls.ts';
 import { HistoryCheck } from './history-check.ts';
 import { LatchBook } from './latch-book.ts';
 import { Observer } from './observer.ts';
 import type { Fault, Program, ProgramClient, Step } from './program.ts';
-import type { Actor, Stage } from './scope.ts';
+import type { Actor, Grant, Stage } from './scope.ts';
 import { checkWhy } from './why-check.ts';
 
 const TICK_MS = 250;
@@ -46,6 +47,7 @@ class ProgramRun implements Stage {
   readonly #outside = new AsyncResource('ProgramRun');
   readonly #actors: Actor[] = [];
   readonly #lags = new Map<Actor, number>();
+  readonly #accounts = new Map<string, FencedAccount>();
   readonly #openSpans = new Map<symbol, string>();
   readonly #failures: unknown[] = [];
   readonly #originMs: number;
@@ -92,6 +94,13 @@ class ProgramRun implements Stage {
 
   startElsewhere(actor: Actor, step: Step): void {
     this.#outside.runInAsyncScope(() => this.spawn(this.#runTask(this.#actors.indexOf(actor) + 1, [step])));
+  }
+
+  accountOf({ request }: Grant): FencedAccount {
+    const name = request.names[0] as string;
+    const account = this.#accounts.get(name) ?? new FencedAccount(name);
+    this.#accounts.set(name, account);
+    return account;
   }
 
   fail(error: unknown): void {

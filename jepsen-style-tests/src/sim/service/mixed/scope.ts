@@ -1,5 +1,6 @@
 /** The environment in which a program's steps run, and the events that they report. */
 import type { HeldLock, LockClient } from '@lockd/client';
+import type { FencedAccount } from '../../world/fenced-account.ts';
 import type { LatchBook } from './latch-book.ts';
 import type { RequestOptions } from './options.ts';
 import type { ClientOptions, Step } from './program.ts';
@@ -52,6 +53,8 @@ export interface Grant {
   mode: 'exclusive' | 'shared' | 'permit';
   /** Number of upgrades and downgrades that have begun. */
   modeChanges: number;
+  /** The balance that a deposit has read under this lock. */
+  balance?: number | undefined;
 }
 
 /** One execution of the body of a `once`, a `cronJob` or a schedule. */
@@ -115,6 +118,8 @@ export interface Stage {
   spawn(work: Promise<void>): void;
   /** Starts a step in another client, outside of all locks. Undefined if the environment has only one client. */
   startElsewhere?(actor: Actor, step: Step): void;
+  /** Returns the fenced account that this lock protects. Undefined if the environment generates no deposits. */
+  accountOf?(grant: Grant): FencedAccount;
   /** Ends the run with this error. */
   fail(error: unknown): void;
 }

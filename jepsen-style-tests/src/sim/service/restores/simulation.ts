@@ -6,6 +6,7 @@ import { SECOND_US } from '../../raft/member-faults.ts';
 import type { InjectedFault, Limits, Print, SimulationRequest, SimulationResult } from '../../simulation.ts';
 import type { Counters } from '../../world/counters.ts';
 import { FaultInjector } from '../../world/fault-injector.ts';
+import { FencedAccount } from '../../world/fenced-account.ts';
 import { activeNoise, limited } from '../../world/noise.ts';
 import { type Run, type RunParts, runOnce } from '../../world/run.ts';
 import type { Trace } from '../../world/trace.ts';
@@ -14,10 +15,10 @@ import { Beliefs } from '../beliefs.ts';
 import { LogTrace } from '../log-trace.ts';
 import { KeyedClaims } from '../mixed/keyed-claims.ts';
 import { LatchBook } from '../mixed/latch-book.ts';
+import { CLUSTER_RESTORED } from '../named-runs.ts';
 import { drawServiceProfile, SERVICE_NOISE, type ServiceProfile } from '../profile.ts';
 import { SimClient } from '../sim-client.ts';
 import { Truth } from '../truth.ts';
-import { CLUSTER_RESTORED } from './fault.ts';
 import { RESTORE_FAULTS, RestoreFaults } from './faults.ts';
 import { JobBook } from './job-book.ts';
 import { JobClient } from './job-client.ts';
@@ -105,6 +106,7 @@ class Restores implements Run {
     const endpoints = members.map(clientUrlOf);
     const latches = new LatchBook();
     const keyedClaims = new KeyedClaims();
+    const account = new FencedAccount('account');
     const lanes = this.#chance.split('lanes');
     this.#clients = Array.from({ length: profile.clients }, (_, position) => {
       const host = `c${position + 1}`;
@@ -118,6 +120,7 @@ class Restores implements Run {
         endpoints,
         latches,
         keyedClaims,
+        account,
         collector: {
           take: (client, report) => this.#judged(() => this.#tokens.take(client, report)),
           died: () => undefined,
