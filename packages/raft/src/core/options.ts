@@ -18,7 +18,10 @@ export interface RaftOptions {
   /** Time between two heartbeats, in milliseconds. At most T / 5. Default 100. */
   readonly heartbeatMs: number;
   readonly random: Random;
-  /** Bounds on what was sent to one follower and is not acknowledged. Defaults: 8 messages, 1 MiB. */
+  /**
+   * Bounds on what was sent to one follower and is not acknowledged. Defaults: 8 messages, 1 MiB. A follower that only
+   * answers heartbeats gets one more message with each, within the bound on bytes.
+   */
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
   /** Largest total size in bytes of the entries in one message. A larger entry is sent alone. Default 256 KiB. */

@@ -136,6 +136,7 @@ export class InflightWindow {
   #first = 0;
   #count = 0;
   #bytes = 0;
+  #admitsExtra = false;
 
   constructor(maxMessages: number, maxBytes: number) {
     this.#maxMessages = maxMessages;
@@ -147,19 +148,27 @@ export class InflightWindow {
   }
 
   get isFull(): boolean {
-    return this.#count >= this.#maxMessages || this.#bytes >= this.#maxBytes;
+    return (this.#count >= this.#maxMessages && !this.#admitsExtra) || this.#bytes >= this.#maxBytes;
   }
 
   get bytesLeft(): number {
     return this.#maxBytes - this.#bytes;
   }
 
+  /** Exempts the next message from the limit on their count, but not from that on bytes. */
+  admitExtra(): void {
+    this.#admitsExtra = true;
+  }
+
   add(lastIndex: LogIndex, bytes: number): void {
-    const slot = (this.#first + this.#count) % this.#maxMessages;
+    // An extra message shares the newest slot.
+    const isExtra = this.#count === this.#maxMessages;
+    if (!isExtra) this.#count += 1;
+    const slot = (this.#first + this.#count - 1) % this.#maxMessages;
     this.#lastIndexes[slot] = lastIndex;
-    this.#sizes[slot] = bytes;
-    this.#count += 1;
+    this.#sizes[slot] = isExtra ? (this.#sizes[slot] as number) + bytes : bytes;
     this.#bytes += bytes;
+    this.#admitsExtra = false;
   }
 
   /** Removes the messages whose last entry is at or before `index`, because they have arrived. */
