@@ -55,7 +55,7 @@ export class Election {
    *
    * @example
    * ```ts
-   * await client.election('scheduler').run(async (term) => {
+   * await locks.election('scheduler').run(async (term) => {
    *   while (!term.signal.aborted) await dispatchDueJobs(term.token);
    * });
    * ```
@@ -151,7 +151,7 @@ export class Election {
    *
    * @example
    * ```ts
-   * for await (const leader of client.election('scheduler').observe()) route(leader?.metadata?.url);
+   * for await (const leader of locks.election('scheduler').observe()) route(leader?.metadata?.url);
    * ```
    */
   observe(options?: WatchOptions): AsyncIterableIterator<HolderInfo | undefined> {

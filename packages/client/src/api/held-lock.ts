@@ -207,7 +207,7 @@ export class HeldLock implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * const lock = await client.acquire('report');
+   * const lock = await locks.acquire('report');
    * try {
    *   await buildReport(lock.token);
    * } finally {
@@ -282,7 +282,7 @@ export class HeldLock implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * const lock = await client.acquire('import', { lease: '1m' });
+   * const lock = await locks.acquire('import', { lease: '1m' });
    * await lock.extend('1m');
    * ```
    */

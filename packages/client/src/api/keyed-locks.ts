@@ -108,7 +108,7 @@ export class KeyedLocks {
    *
    * @example
    * ```ts
-   * const { key, token } = await client.keyed.acquire('doc:7', { lease: '10m' });
+   * const { key, token } = await locks.keyed.acquire('doc:7', { lease: '10m' });
    * ```
    */
   async acquire(name: string, options: KeyedAcquireOptions): Promise<KeyedLock> {
@@ -181,7 +181,7 @@ export class KeyedLocks {
    *
    * @example
    * ```ts
-   * await client.keyed.release('doc:7', key);
+   * await locks.keyed.release('doc:7', key);
    * ```
    */
   async release(name: string, key: string, options?: CallOptions): Promise<boolean> {

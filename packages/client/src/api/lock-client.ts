@@ -134,7 +134,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * await using lock = await client.acquire('invoice:42', { wait: '5s' });
+   * await using lock = await locks.acquire('invoice:42', { wait: '5s' });
    * await sendInvoice(42, lock.token);
    * ```
    */
@@ -150,7 +150,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * const result = await client.tryAcquire('report');
+   * const result = await locks.tryAcquire('report');
    * if (result.ok) await result.lock.release();
    * else console.log('held by', result.holder);
    * ```
@@ -167,7 +167,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * await using lock = await client.tryLock('report');
+   * await using lock = await locks.tryLock('report');
    * if (lock !== undefined) await buildReport(lock.token);
    * ```
    */
@@ -190,7 +190,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * const receipt = await client.withLock('account:7', { wait: '5s' }, (lock) => charge(7, lock.token));
+   * const receipt = await locks.withLock('account:7', { wait: '5s' }, (lock) => charge(7, lock.token));
    * ```
    */
   withLock<Value>(name: string, body: LockBody<Value>): Promise<Value>;
@@ -212,7 +212,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * await using lock = await client.acquireAll(['account:7', 'account:9']);
+   * await using lock = await locks.acquireAll(['account:7', 'account:9']);
    * ```
    */
   acquireAll(names: readonly string[], options?: AcquireLockOptions): Promise<HeldLock>;
@@ -226,7 +226,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * await client.withAll(['account:7', 'account:9'], (lock) => transfer(7, 9, lock.token));
+   * await locks.withAll(['account:7', 'account:9'], (lock) => transfer(7, 9, lock.token));
    * ```
    */
   withAll<Value>(names: readonly string[], body: LockBody<Value>): Promise<Value>;
@@ -252,7 +252,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * const exports = client.semaphore('exports', { limit: 3 });
+   * const exports = locks.semaphore('exports', { limit: 3 });
    * await exports.withPermit(() => runExport());
    * ```
    */
@@ -275,7 +275,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * const shards = client.latch('import:2026-12-24', { count: 3 });
+   * const shards = locks.latch('import:2026-12-24', { count: 3 });
    * await shards.countDown('shard-1');
    * await shards.wait({ wait: '1h' });
    * ```
@@ -303,7 +303,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * await client.election('scheduler').run((term) => runScheduler(term.signal));
+   * await locks.election('scheduler').run((term) => runScheduler(term.signal));
    * ```
    */
   election(name: string): Election {
@@ -329,7 +329,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * const { ran } = await client.once(`webhook:${event.id}`, { key: event.id }, () => handle(event));
+   * const { ran } = await locks.once(`webhook:${event.id}`, { key: event.id }, () => handle(event));
    * ```
    */
   async once<Value>(name: string, options: OnceOptions, body: LockBody<Value>): Promise<OnceResult<Value>> {
@@ -389,7 +389,7 @@ export class LockClient implements AsyncDisposable {
    * @example
    * ```ts
    * // `scheduledAt` is the Date for which your scheduler planned this run.
-   * await client.cronJob('report', { key: scheduledAt.toISOString() }, () => sendReport(scheduledAt));
+   * await locks.cronJob('report', { key: scheduledAt.toISOString() }, () => sendReport(scheduledAt));
    * ```
    */
   async cronJob<Value>(name: string, options: CronJobOptions, body: LockBody<Value>): Promise<OnceResult<Value>> {
@@ -412,11 +412,11 @@ export class LockClient implements AsyncDisposable {
    * epoch. A second call with the same name replaces this client's earlier schedule.
    *
    * Throws LOCKD_INVALID for an invalid pattern, zone or option, LOCKD_CLOSED after `close()`, and LOCKD_UNSUPPORTED
-   * below cluster level 3. A client that is still connecting passes LOCKD_UNSUPPORTED to `onError` instead.
+   * if a node is too old. A client that is still connecting passes LOCKD_UNSUPPORTED to `onError` instead.
    *
    * @example
    * ```ts
-   * client.schedule('report', '0 3 * * *', { timeZone: 'Europe/Berlin' }, ({ scheduledAt }) => sendReport(scheduledAt));
+   * locks.schedule('report', '0 3 * * *', { timeZone: 'Europe/Berlin' }, ({ scheduledAt }) => sendReport(scheduledAt));
    * ```
    */
   schedule(name: string, pattern: string, body: (tick: Tick) => unknown): ScheduledJob;
@@ -442,7 +442,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * await client.forgetSchedule('report/customer-17', { wait: '5m' });
+   * await locks.forgetSchedule('report/customer-17', { wait: '5m' });
    * ```
    */
   async forgetSchedule(name: string, options?: ForgetScheduleOptions): Promise<boolean> {
@@ -458,7 +458,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * await client.pauseSchedule('report', { for: '2h', metadata: { by: 'migration' } });
+   * await locks.pauseSchedule('report', { for: '2h', metadata: { by: 'migration' } });
    * ```
    */
   async pauseSchedule(name: string, options: PauseScheduleOptions): Promise<Date> {
@@ -471,7 +471,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * await client.resumeSchedule('report');
+   * await locks.resumeSchedule('report');
    * ```
    */
   async resumeSchedule(name: string, options?: ResumeScheduleOptions): Promise<boolean> {
@@ -484,7 +484,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * await client.resetCompletion('invoices', '2026-12', { metadata: { reason: 'the input was empty' } });
+   * await locks.resetCompletion('invoices', '2026-12', { metadata: { reason: 'the input was empty' } });
    * ```
    */
   async resetCompletion(name: string, key: string, options?: ForceOptions): Promise<boolean> {
@@ -500,8 +500,8 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * const [oldest] = (await client.inspect('exports')).holders;
-   * if (oldest !== undefined) await client.revokePermit('exports', oldest);
+   * const [oldest] = (await locks.inspect('exports')).holders;
+   * if (oldest !== undefined) await locks.revokePermit('exports', oldest);
    * ```
    */
   async revokePermit(
@@ -525,7 +525,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * const { holders, waiterCount } = await client.inspect('invoice:42');
+   * const { holders, waiterCount } = await locks.inspect('invoice:42');
    * ```
    */
   inspect(name: string, options: CallOptions | undefined): Promise<NameInfo>;
@@ -549,7 +549,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * for await (const { holders } of client.watch('migration')) if (holders.length === 0) break;
+   * for await (const { holders } of locks.watch('migration')) if (holders.length === 0) break;
    * ```
    */
   watch(name: string, options?: WatchOptions): AsyncIterableIterator<NameInfo> {
@@ -580,7 +580,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * for (const { name, holderCount } of await client.list('invoice:')) console.log(name, holderCount);
+   * for (const { name, holderCount } of await locks.list('invoice:')) console.log(name, holderCount);
    * ```
    */
   async list(
@@ -625,7 +625,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * for (const { name, state } of await client.listSchedules()) if (state !== 'ok') console.warn(name, state);
+   * for (const { name, state } of await locks.listSchedules()) if (state !== 'ok') console.warn(name, state);
    * ```
    */
   async listSchedules(prefix = '', options: CallOptions = {}): Promise<ScheduleInfo[]> {
@@ -683,7 +683,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * client.on('lost', ({ reason }) => console.warn('lockd session lost:', reason));
+   * locks.on('lost', ({ reason }) => console.warn('lockd session lost:', reason));
    * ```
    */
   on<Name extends keyof ClientEvents>(event: Name, listener: (event: ClientEvents[Name]) => void): () => void {
@@ -698,7 +698,7 @@ export class LockClient implements AsyncDisposable {
    *
    * @example
    * ```ts
-   * export const client = (await connect({})).unref();
+   * export const locks = (await connect({})).unref();
    * ```
    */
   unref(): this {

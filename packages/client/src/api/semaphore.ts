@@ -62,7 +62,7 @@ export class Semaphore {
    *
    * @example
    * ```ts
-   * await using permit = await client.semaphore('gpus', { limit: 4 }).acquire();
+   * await using permit = await locks.semaphore('gpus', { limit: 4 }).acquire();
    * await train(permit.slot);
    * ```
    */
@@ -87,7 +87,7 @@ export class Semaphore {
    *
    * @example
    * ```ts
-   * await client.semaphore('exports', { limit: 3 }).withPermit({ wait: '1m' }, () => runExport());
+   * await locks.semaphore('exports', { limit: 3 }).withPermit({ wait: '1m' }, () => runExport());
    * ```
    */
   withPermit<Value>(options: PermitOptions | undefined, body: LockBody<Value>): Promise<Value>;

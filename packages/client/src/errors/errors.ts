@@ -25,7 +25,7 @@ export interface LockdErrorOptions {
  * @example
  * ```ts
  * try {
- *   await client.withLock('report', { wait: '5s' }, buildReport);
+ *   await locks.withLock('report', { wait: '5s' }, buildReport);
  * } catch (error) {
  *   const isTimeout = error instanceof LockdError && error.code === 'LOCKD_WAIT_TIMEOUT';
  *   // Skip only a busy report. A lock inside `buildReport` has another name, and an outage has a `cause`.

@@ -66,7 +66,7 @@ const CAMEL_CASE = ['setNX', 'pExpire', 'pTTL', 'evalSha'];
  *
  * @example
  * ```ts
- * const redlock = new Redlock([redisForLocks(client)]);
+ * const redlock = new Redlock([redisForLocks(locks)]);
  * ```
  */
 // oxlint-disable-next-line typescript/no-explicit-any -- see above

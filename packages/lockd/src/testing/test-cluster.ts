@@ -402,8 +402,8 @@ export class TestCluster {
  * @example
  * ```ts
  * await using cluster = await testCluster();
- * const client = await cluster.connect();
- * const lock = await client.acquire('import');
+ * const locks = await cluster.connect();
+ * const lock = await locks.acquire('import');
  * await cluster.loseLock('import');
  * assert.equal(lock.signal.aborted, true);
  * ```

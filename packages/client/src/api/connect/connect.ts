@@ -54,9 +54,9 @@ function asLastResort(hook: (error: unknown) => void): (error: unknown) => void 
  *
  * @example
  * ```ts
- * const client = await connect({ endpoints: ['10.0.0.1:7101', '10.0.0.2:7101', '10.0.0.3:7101'] });
- * await client.withLock('invoice:42', (lock) => sendInvoice(42, lock.token));
- * await client.close();
+ * const locks = await connect({ endpoints: ['10.0.0.1:7101', '10.0.0.2:7101', '10.0.0.3:7101'] });
+ * await locks.withLock('invoice:42', (lock) => sendInvoice(42, lock.token));
+ * await locks.close();
  * ```
  */
 export function connect(options: ConnectOptions): Promise<LockClient> {

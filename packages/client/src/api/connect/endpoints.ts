@@ -14,7 +14,7 @@ export type EndpointsFunction = () => EndpointList | Promise<EndpointList>;
  *
  * @example
  * ```ts
- * const client = await connect({ endpoints: endpointsFrom(() => registry.addressesOf('lockd')) });
+ * const locks = await connect({ endpoints: endpointsFrom(() => registry.addressesOf('lockd')) });
  * ```
  */
 export function endpointsFrom(resolve: EndpointsFunction): readonly string[] {
