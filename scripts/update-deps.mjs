@@ -2,6 +2,7 @@
 // one. `pnpm update` alone would leave the exact versions of the bundled packages behind.
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { updateNpmLockfile } from './lib/npm-lockfile.mjs';
 import { readJson, root } from './lib/root.mjs';
 import { pnpm } from './lib/run.mjs';
 import { forgetInstall } from './lib/setup.mjs';
@@ -14,7 +15,8 @@ forgetInstall();
 writePins((name) => `^${pins[name]}`);
 const code = await inTurn(['install', '--no-frozen-lockfile'], ['update', '--recursive', '--no-save']);
 writePins((name) => (code === 0 ? readJson('node_modules', name, 'package.json').version : pins[name]));
-process.exitCode = code || (await inTurn(['install', '--no-frozen-lockfile'], ['dedupe']));
+process.exitCode =
+  code || (await inTurn(['install', '--no-frozen-lockfile'], ['dedupe'])) || (await updateNpmLockfile());
 
 /** Replaces the root's pins, and their copies in the workspace. */
 function writePins(versionOf) {

@@ -1,5 +1,7 @@
 import { dirname, join } from 'node:path/posix';
 import { describe, expect, test } from 'vitest';
+import manifest from '../package.json' with { type: 'json' };
+import lockfile from '../package-lock.json' with { type: 'json' };
 import { optionsKeptByNpm } from '../scripts/lib/npm-options.mjs';
 import { readRepository } from './architecture/repository.ts';
 
@@ -57,6 +59,13 @@ describe('scripts of package.json', () => {
     expect(missingFiles(texts)).toEqual(['setup: scripts/setup.mjs']);
     expect(missingScripts(texts)).toEqual(['a/src/main.ts: npm test']);
   });
+});
+
+test('package-lock.json is up to date, as `npm run deps` leaves it, and names no registry', () => {
+  const { name, version, devDependencies } = manifest;
+  expect(lockfile.packages['']).toMatchObject({ name, version });
+  expect(lockfile.packages[''].devDependencies).toEqual(devDependencies);
+  expect(Object.values(lockfile.packages).filter((entry) => 'resolved' in entry)).toEqual([]);
 });
 
 describe('an option that npm consumed because `--` was missing', () => {

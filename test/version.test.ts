@@ -15,6 +15,7 @@ test('a new version reaches the packages, the CLI, the SDK, the image tags and t
   expect(changedBy('99.0.0')).toEqual(
     expect.arrayContaining([
       'package.json',
+      'package-lock.json',
       ...['client', 'lockd', 'raft'].map((name) => `packages/${name}/package.json`),
       'packages/lockd/src/support/version.ts',
       expect.stringMatching(/^packages\/client\/src\//),

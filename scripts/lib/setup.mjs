@@ -32,7 +32,6 @@ export async function install() {
     for (const folder of workspaceFolders())
       rmSync(join(root, folder, 'node_modules'), { recursive: true, force: true });
   }
-  ensureNpmLockfile(root);
   const state = installState();
   if (existsSync(stampPath) && readFileSync(stampPath, 'utf8') === state) return 0;
   // pnpm's output is shown only after a failure. On Node.js 20, it warns of a library that the tests run with Node.js 22.
@@ -48,15 +47,6 @@ export async function install() {
     log('The installation failed. After a change of dependencies, `npm run deps` brings the lockfile up to date.');
   }
   return code;
-}
-
-/**
- * Writes an empty package-lock.json, which git ignores. Without one, a later `npm install` takes pnpm's links for local
- * packages, and spends minutes on the development dependencies of each.
- */
-export function ensureNpmLockfile(folder) {
-  const path = join(folder, 'package-lock.json');
-  if (!existsSync(path)) writeFileSync(path, '{ "lockfileVersion": 3, "packages": {} }\n');
 }
 
 /** Forgets the last installation, so that the next `install` runs again. */

@@ -9,6 +9,7 @@ const VERSION = String.raw`${NUMBER}\.${NUMBER}\.${NUMBER}(?:-${PART}(?:\.${PART
  */
 const PLACES = [
   [/^(?!examples\/frameworks\/)(?:.*\/)?package\.json$/, '^  "version": "'],
+  [/^package-lock\.json$/, String.raw`^(?:|    "": )\{\s+"name": ".*",\s+"version": "`],
   [/^packages\/\w+\/src\/.*\.ts$/, "const VERSION = '|lockd-client-js/"],
   [/^deploy\/|^(?!CHANGELOG|bench\/results\/).*\.md$/, 'lockd(?::|-|-client-|-raft-|-source-maps-)|"version":"'],
 ];

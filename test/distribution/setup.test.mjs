@@ -5,7 +5,6 @@ import { delimiter, join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { execute } from '../../scripts/installs/execute.mjs';
 import { root } from '../../scripts/lib/root.mjs';
-import { ensureNpmLockfile } from '../../scripts/lib/setup.mjs';
 
 let folder;
 beforeEach(() => {
@@ -28,7 +27,7 @@ test('npm install after the setup does not resolve the development dependencies 
   // With an empty cache and no network, npm skips an optional package, and fails for any other.
   write(folder, { optionalDependencies: { tool: '1.0.0' } });
 
-  ensureNpmLockfile(folder);
+  cpSync(join(root, 'package-lock.json'), join(folder, 'package-lock.json'));
   await npmInstall();
   expect(existsSync(join(folder, 'node_modules/tool'))).toBe(false);
 });
