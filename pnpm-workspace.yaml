@@ -17,11 +17,12 @@ catalog:
 
 # Any pnpm of the user's builds this as a git dependency, and the scripts call the pinned version themselves: none is to be fetched.
 pmOnFail: ignore
-# The same for pnpm 10, which otherwise refuses a root whose `packageManager` is npm.
-packageManagerStrict: false
 # The scripts install what they need.
 verifyDepsBeforeRun: false
-# Each major version of pnpm replaces the node_modules of another, and a script cannot answer its question.
+
+# Without these, pnpm 10 refuses a root whose `packageManager` is npm, and needs a terminal to replace the node_modules
+# of pnpm 12. pnpm 12 ignores both, with a warning.
+packageManagerStrict: false
 confirmModulesPurge: false
 
 # These ship prebuilt binaries inside the package (or run without native code), so no install script has to run.

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { filesTesting } from '../scripts/lib/guarantees.mjs';
 import { readRepository } from './architecture/repository.ts';
+import { full } from './setup/selection.ts';
 
 const repository = readRepository();
 const page = repository.get('docs/reference/guarantees.md') ?? '';
@@ -11,8 +12,29 @@ test('docs/reference/guarantees.md numbers nine guarantees', () => {
   expect(guarantees.map(({ number }) => Number(number))).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
 });
 
-test.each(guarantees)('a test has the tag of guarantee $number: $heading', ({ number }) => {
-  expect(filesTesting(number, repository)).not.toEqual([]);
+/** The files of which every commit runs every test. */
+const alwaysRun = [...repository].filter(
+  ([path, text]) => !full.includes(path) && !/tags:.*'full'|FULL_TESTS|firstUnlessFull/.test(text),
+);
+
+test.each(guarantees)('every commit runs a test of guarantee $number: $heading', ({ number }) => {
+  expect(filesTesting(number, alwaysRun)).not.toEqual([]);
+});
+
+test.each([
+  ['the data of releases', 'packages/lockd/test/cluster/stored-data.test.ts'],
+  ['an upgrade of nodes', 'jepsen-style-tests/test/acceptance/upgrade.slow.test.ts'],
+  ['an upgrade of embedded instances', 'packages/lockd/test/embed/deploy.slow.test.ts'],
+  ["the README's first program", 'jepsen-style-tests/test/acceptance/readme.slow.test.ts'],
+  ["the README's program for three machines", 'test/distribution/three-machines.test.mjs'],
+  ['an install from the archive', 'test/distribution/installs.test.mjs'],
+])('every commit runs the file that checks %s', (_, path) => {
+  expect(repository.has(path)).toBe(true);
+  expect(full).not.toContain(path);
+});
+
+test('the list `full` names only files that exist', () => {
+  expect(full.filter((path) => !repository.has(path))).toEqual([]);
 });
 
 test('no test has the tag of a guarantee that does not exist', () => {

@@ -21,6 +21,5 @@ jobs:
         with:
           node-version: 26
           package-manager-cache: false
-      # npm reads only the root's package.json, which pins the bundled packages and the two tools that build them.
-      - run: npm install --package-lock-only --ignore-scripts --no-audit
+      # package-lock.json has only the bundled packages and the two tools that build them.
       - run: npm audit

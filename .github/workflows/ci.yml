@@ -58,17 +58,5 @@ jobs:
       # Not the job's `container`, because on Arm the runner cannot start JavaScript actions in Alpine.
       - run: docker run --rm --init --volume "$PWD:/lockd" --workdir /lockd node:26-alpine node scripts/first-steps.mjs
 
-  everything:
-    runs-on: ubuntu-24.04
-    # .ci/run installs Debian packages, and skips no test, only as root. Tests mount volumes and create namespaces.
-    container:
-      image: node:20-bookworm
-      options: --privileged --init
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@v7
-        with:
-          fetch-depth: 0
-          persist-credentials: false
-      - uses: ./.github/actions/prepare
-      - run: .ci/run
+  checks:
+    uses: ./.github/workflows/checks.yml

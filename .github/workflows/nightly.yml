@@ -15,20 +15,10 @@ defaults:
 
 # The seeds come from the run's ID: each night has new ones, and a repeated job has the same.
 jobs:
-  everything:
-    runs-on: ubuntu-24.04
-    # As in ci.yml: the tests mount volumes and create namespaces.
-    container:
-      image: node:20-bookworm
-      options: --privileged --init
-    timeout-minutes: 120
-    steps:
-      - uses: actions/checkout@v7
-        with:
-          fetch-depth: 0
-          persist-credentials: false
-      - uses: ./.github/actions/prepare
-      - run: .ci/run --full
+  checks:
+    uses: ./.github/workflows/checks.yml
+    with:
+      full: true
 
   simulate:
     strategy:

@@ -25,7 +25,6 @@ jobs:
       - uses: actions/setup-node@v7
         with:
           node-version: 24
-          # The automatic cache fails without an npm lockfile in the root.
           package-manager-cache: false
       - id: pages
         uses: actions/configure-pages@v6

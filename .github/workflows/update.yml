@@ -16,7 +16,7 @@ jobs:
     container:
       image: node:20-bookworm
       options: --privileged --init
-    timeout-minutes: 90
+    timeout-minutes: 300
     outputs:
       changed: ${{ steps.update.outputs.changed }}
     steps:
@@ -34,7 +34,7 @@ jobs:
             echo changed=true >> "$GITHUB_OUTPUT"
           fi
       - if: steps.update.outputs.changed
-        run: .ci/run && git bundle create update.bundle HEAD~..HEAD
+        run: .ci/run --full && git bundle create update.bundle HEAD~..HEAD
       - if: steps.update.outputs.changed
         uses: actions/upload-artifact@v7
         with:
@@ -65,5 +65,5 @@ jobs:
           git push --force origin FETCH_HEAD:refs/heads/update-dependencies
           if [ "$(gh pr list --head update-dependencies --json number --jq length)" = 0 ]; then
             gh pr create --head update-dependencies --title 'Update dependencies' \
-              --body 'The workflow update.yml pushes to this branch only after .ci/run has passed.'
+              --body 'The workflow update.yml pushes to this branch only after .ci/run --full has passed.'
           fi

@@ -5,6 +5,12 @@ import { asLockd } from '../package/contents.mjs';
 import { execute } from './execute.mjs';
 import { plugNPlayChecks } from './plug-n-play.mjs';
 
+export const npm = {
+  name: 'npm',
+  takesFileUrls: true,
+  install: (project, from) => execute('npm', ['install', asLockd(from)], project),
+};
+
 /**
  * Returns the package managers to test: the installed npm, and others from the registry. `install` adds lockd to a
  * project with the commands of docs/start/install.md. `takesFileUrls` is false for Yarn 4, which accepts a git
@@ -18,11 +24,7 @@ export async function managers(folder) {
   const modules = join(folder, 'node_modules');
   const yarn = join(modules, '@yarnpkg/cli-dist/bin/yarn.js');
   return [
-    {
-      name: 'npm',
-      takesFileUrls: true,
-      install: (project, from) => execute('npm', ['install', asLockd(from)], project),
-    },
+    npm,
     {
       name: 'pnpm',
       takesFileUrls: true,

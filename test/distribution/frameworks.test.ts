@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { firstUnlessFull, lockd, neighbouringPorts, until } from '../../tools/testkit/index.js';
+import { lockd, neighbouringPorts, until } from '../../tools/testkit/index.js';
 import { installable } from './archive.ts';
 
 const EXAMPLES = fileURLToPath(new URL('../../examples/frameworks', import.meta.url));
@@ -189,7 +189,7 @@ describe('Next.js', { timeout: BUILD_MS }, () => {
   }, BUILD_MS);
 
   // Other distribution tests also bundle lockd with webpack.
-  test.each(firstUnlessFull(['--turbopack', '--webpack']))(
+  test.each(['--turbopack', '--webpack'])(
     'a Next.js application built with the bundler flag %s finishes its job and request on SIGTERM, and hands the cluster over to its replacement',
     async (bundler) => {
       await build(project, bundler);

@@ -1,16 +1,16 @@
 // `npm run installs:check`: installs lockd into empty projects as users do, starts a cluster in each, and runs sample
-// programs that acquire a lock. Programs that need further tools run only in the first project, or in all with
-// INSTALLS_ALL=1.
+// programs that acquire a lock. Programs that need further tools run only in one project, or in all with
+// INSTALLS_ALL=1. Without FULL_TESTS=1, only npm installs the archive.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { inChromium } from '../../scripts/installs/chromium.mjs';
 import { execute } from '../../scripts/installs/execute.mjs';
-import { managers } from '../../scripts/installs/managers.mjs';
+import { managers, npm } from '../../scripts/installs/managers.mjs';
 import { programs, TOOLS } from '../../scripts/installs/programs.mjs';
 import { root } from '../../scripts/lib/root.mjs';
 import { reservePorts, Subprocess } from '../../tools/testkit/index.js';
@@ -21,7 +21,6 @@ const everything = process.env.INSTALLS_ALL === '1';
 const TIMEOUT_MS = 1_800_000;
 const TESTED_SBOM = readFileSync(archive.replace(/tgz$/, 'cdx.json'), 'utf8');
 let work;
-let commands;
 
 // Serves the git repository over HTTP, because Yarn 4 does not accept a file: URL.
 const server = createServer((request, response) => {
@@ -37,28 +36,29 @@ const sources = {
     takesFileUrls ? `git+file://${join(work, 'lockd.git')}` : `git+http://127.0.0.1:${server.address().port}/lockd.git`,
 };
 
-beforeAll(async () => {
+beforeAll(() => {
   work = mkdtempSync(join(tmpdir(), 'lockd-installs-'));
-  execFileSync('git', ['clone', '--quiet', '--bare', '--no-local', root, join(work, 'lockd.git')]);
-  execFileSync('git', ['update-server-info'], { cwd: join(work, 'lockd.git') });
-  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
-  commands = await managers(join(work, 'managers'));
 });
-afterAll(() => {
-  server.close();
-  rmSync(work, { recursive: true, force: true });
+afterAll(() => rmSync(work, { recursive: true, force: true }));
+
+test('npm installs a working lockd from the archive', () => installFrom('archive', [npm]));
+
+describe('every package manager', { timeout: TIMEOUT_MS, tags: 'full' }, () => {
+  let all;
+  beforeAll(async () => {
+    execFileSync('git', ['clone', '--quiet', '--bare', '--no-local', root, join(work, 'lockd.git')]);
+    execFileSync('git', ['update-server-info'], { cwd: join(work, 'lockd.git') });
+    await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+    all = await managers(join(work, 'managers'));
+  });
+  afterAll(() => void server.close());
+
+  test('installs a working lockd from the archive', () => installFrom('archive', all, npm));
+  test('installs a working lockd from a git URL', () => installFrom('git URL', all));
 });
 
-test('every package manager installs a working lockd from the archive', { timeout: TIMEOUT_MS }, () =>
-  installFrom('archive'),
-);
-
-// Each of these builds lockd. .ci/newcomer does it with npm for every commit.
-test('every package manager installs a working lockd from a git URL', { timeout: TIMEOUT_MS, tags: 'full' }, () =>
-  installFrom('git URL'),
-);
-
-async function installFrom(source) {
+/** The project of the package manager `withTools` also runs the programs that need further tools. */
+async function installFrom(source, commands, withTools) {
   const specifier = sources[source];
   for (const manager of commands) {
     const label = manager.name;
@@ -74,13 +74,13 @@ async function installFrom(source) {
       const others = readdirSync(join(folder, 'node_modules')).filter((name) => !/^\.|^lockd$/.test(name));
       if (others.length > 0) throw new Error(`installed besides: ${others.join(', ')}`);
       expect(readFileSync(join(folder, 'node_modules/lockd/dist/sbom.cdx.json'), 'utf8')).toBe(TESTED_SBOM);
-      const isFirst = manager === commands[0] && source === 'archive';
-      if (isFirst || everything) await execute('npm', ['install', ...TOOLS], folder);
+      const hasTools = manager === withTools || everything;
+      if (hasTools) await execute('npm', ['install', ...TOOLS], folder);
       await withCluster(folder, async (endpoints) => {
-        for (const program of programs.filter(({ needsTools }) => isFirst || everything || !needsTools)) {
+        for (const program of programs.filter(({ needsTools }) => hasTools || !needsTools)) {
           await step(`${label}: ${program.name}`, () => program.run(folder, endpoints));
         }
-        if (isFirst || everything) await step(`${label}: page in Chromium`, () => inChromium(folder, endpoints));
+        if (hasTools) await step(`${label}: page in Chromium`, () => inChromium(folder, endpoints));
       });
     });
   }

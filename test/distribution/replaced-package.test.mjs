@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bundle } from '../../scripts/package/bundle.mjs';
 import { publicPackages } from '../../scripts/package/contents.mjs';
-import { firstUnlessFull, Release, reservePorts, Subprocess, upgradesSince } from '../../tools/testkit/index.js';
+import { Release, reservePorts, Subprocess, upgradesSince } from '../../tools/testkit/index.js';
 import { archive } from './archive.ts';
 
 const THIS = 'this build';
@@ -180,7 +180,7 @@ const DAMAGE = {
   'no addon': (folder) => eachFile(folder, /\.node$/, rmSync),
 };
 
-describe.concurrent.for(firstUnlessFull(FORMATS))('in a process (%s) that has only loaded lockd', (format) => {
+describe.concurrent.for(FORMATS)('in a process (%s) that has only loaded lockd', (format) => {
   test.for([
     ["embed with 'this-machine'", 'this-machine', 'embed'],
     ['embed with a list', 'a list', 'embed'],

@@ -10,7 +10,7 @@ import { build, install } from '../../scripts/lib/setup.mjs';
 /** A timeout for downloading Node.js, so that an unresponsive registry does not hold up the other checks. */
 const FETCH_MAX_MS = 180_000;
 
-const SEEDS = process.env.FULL_TESTS === '1' ? '1..8' : '1..2';
+const SEEDS = '1..8';
 const major = Number(process.versions.node.split('.')[0]);
 const wanted = major === 20 ? 24 : 20;
 

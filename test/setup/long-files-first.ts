@@ -17,6 +17,7 @@ const LONG: readonly string[] = [
   'jepsen-style-tests/test/acceptance/copies.slow.test.ts',
   'jepsen-style-tests/test/acceptance/disaster.slow.test.ts',
   'packages/lockd/test/cli/processes.slow.test.ts',
+  'jepsen-style-tests/test/sim/embedded.slow.test.ts',
   'jepsen-style-tests/test/sim/planted.slow.test.ts',
   // Before the SDK has run in the shared process: its AsyncLocalStorage slows every later promise on Node 20 and 22.
   'packages/raft/',

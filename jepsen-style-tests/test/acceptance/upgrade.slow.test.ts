@@ -31,7 +31,7 @@ test.for(upgradesSince('0.1.0'))(
   },
 );
 
-describe('real processes of release 0.1.0', () => {
+describe('real processes of release 0.1.0', { tags: 'full' }, () => {
   test('a new cluster pinned to feature level 1 can be downgraded to 0.1.0, and its timestamp-based fencing tokens keep increasing', async () => {
     vi.stubEnv('LOCKD_CLUSTER_LEVEL', '1');
     await withRealCluster(async ({ cluster, endpoints }) => {

@@ -85,7 +85,10 @@ test('a partitioned embedded instance gets locks again after its cluster was rep
   expect(result.counts['cluster replaced']).toBe(2);
 }, 240_000);
 
-test('without minVoters, the check that any two of three machines grant fails', async () => {
+test('without minVoters, the check that any two of three machines grant fails', {
+  tags: 'full',
+  timeout: 240_000,
+}, async () => {
   const scenario = { instances: 3, mayLoseLocks: true, run: loseAnyMachine } as const;
   let failure: string | undefined;
   // The lost machine is the only voter in some of the runs.
@@ -96,4 +99,4 @@ test('without minVoters, the check that any two of three machines grant fails', 
     failure = result.failure?.message;
   }
   expect(failure).toMatch(/all machines but one grant.*reaches no leader/);
-}, 240_000);
+});

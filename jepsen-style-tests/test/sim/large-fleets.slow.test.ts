@@ -1,4 +1,4 @@
-import { Release, upgradesSince } from '@lockd/testkit';
+import { firstUnlessFull, Release, upgradesSince } from '@lockd/testkit';
 import type * as service from 'lockd/service';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { PodSetup } from '../../src/sim/embedded/context.ts';
@@ -19,6 +19,7 @@ import type { SimulationResult } from '../../src/sim/simulation.ts';
 import { runOnce } from '../../src/sim/world/run.ts';
 
 const SLOW = { timeout: 240_000 };
+const FULL = { ...SLOW, tags: 'full' };
 
 function simulate(
   seed: number,
@@ -30,21 +31,23 @@ function simulate(
   );
 }
 
-test.for([
-  ['blue-green 12, after three are ready', 2],
-  ['failover among 30', 2],
-  ['stalled voters among 40', 3],
-  ['stop of 12, overloaded', 2],
-  ['scale 10 to 3, overloaded', 1],
-  ['scale 10 to 3, overloaded', 2],
-  ['scale 10 to 3, slow writes', 1],
-  ['scale 20 to its 10 spare instances', 2],
-] as const)('a simulated fleet passes the scenario "%s" with the seed %i', SLOW, async ([name, seed]) => {
+test.for(
+  firstUnlessFull([
+    ['blue-green 12, after three are ready', 2],
+    ['failover among 30', 2],
+    ['stalled voters among 40', 3],
+    ['stop of 12, overloaded', 2],
+    ['scale 10 to 3, overloaded', 1],
+    ['scale 10 to 3, overloaded', 2],
+    ['scale 10 to 3, slow writes', 1],
+    ['scale 20 to its 10 spare instances', 2],
+  ] as const),
+)('a simulated fleet passes the scenario "%s" with the seed %i', SLOW, async ([name, seed]) => {
   const { failure } = await simulateEmbedded({ seed, faults: [name] });
   expect(failure?.message).toBeUndefined();
 });
 
-test('every voter warns if only spare instances stay, and their copies outlast the handover', SLOW, async () => {
+test('every voter warns if only spare instances stay, and their copies outlast the handover', FULL, async () => {
   const { failure, counts } = await simulate(1, Fleet, (fleet) =>
     survive(fleet, 13, membersFirst, { ...EASY, copyMs: 10_000 }),
   );
@@ -52,7 +55,7 @@ test('every voter warns if only spare instances stay, and their copies outlast t
   expect(counts['LOCKD_HANDOVER_FAILED']).toBe(3);
 });
 
-test('a voter warns if only spare instances stay, and no leader lasts long enough to admit them', SLOW, async () => {
+test('a voter warns if only spare instances stay, and no leader lasts long enough to admit them', FULL, async () => {
   const { failure, counts } = await simulate(2, Fleet, (fleet) =>
     survive(fleet, 13, membersFirst, { ...OVERLOADED, stallMs: 1500 }),
   );
@@ -83,13 +86,15 @@ describe.for(upgradesSince('0.7.0'))('beside lockd %s', async (version) => {
     }
   };
 
-  test.for([
-    ['an upgrade, one instance at a time', oneAtATime, (number: number) => number <= 11],
-    ['a rollback, one instance at a time', oneAtATime, (number: number) => number > 11],
-    ['a blue-green rollback', blueGreen, (number: number) => number > 11],
-    ['a scale-in of mixed versions', oldestFirst, (number: number) => number % 2 === 0],
-    ['a stop of all under an old leader', stopOfAll, (number: number) => number !== 3],
-  ] as const)('eleven instances survive %s', SLOW, async ([, change, isOld]) => {
+  test.for(
+    firstUnlessFull([
+      ['an upgrade, one instance at a time', oneAtATime, (number: number) => number <= 11],
+      ['a rollback, one instance at a time', oneAtATime, (number: number) => number > 11],
+      ['a blue-green rollback', blueGreen, (number: number) => number > 11],
+      ['a scale-in of mixed versions', oldestFirst, (number: number) => number % 2 === 0],
+      ['a stop of all under an old leader', stopOfAll, (number: number) => number !== 3],
+    ] as const),
+  )('eleven instances survive %s', SLOW, async ([, change, isOld]) => {
     const { failure } = await simulate(1, mixed(isOld), (fleet) => survive(fleet, 11, change, EASY));
     expect(failure?.message).toBeUndefined();
   });

@@ -80,7 +80,7 @@ async function runJobs(count: number, trackHolding: boolean, shutdown: Shutdown)
   return bytes;
 }
 
-describe.each(process.env['FULL_TESTS'] === '1' ? [true, false] : [true])('with trackHolding: %s', (trackHolding) => {
+describe.each([true, false])('with trackHolding: %s', (trackHolding) => {
   test.each(Object.entries(SHUTDOWNS))(
     'running 10,000 concurrent once() jobs and shutting down (with %s) costs about ten times as much as for 1,000',
     async (_what, shutdown) => {

@@ -183,7 +183,9 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     expect(await init()).toEqual({ code: 1, output: expect.stringContaining('which has a leader') });
   });
 
-  test('the first rolling deploy of embed() is not blocked by old instances without lockd, and only one of two concurrent lockd init runs succeeds', async () => {
+  test('the first rolling deploy of embed() is not blocked by old instances without lockd, and only one of two concurrent lockd init runs succeeds', {
+    tags: 'full',
+  }, async () => {
     const pods: Pod[] = [];
     for (const withoutLockd of [publish(), publish(), publish()]) {
       pods.push(await start());
@@ -255,6 +257,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
 
   test.each([0, 1])(
     'an instance reports the new cluster as soon as its cluster.init({ replaces }) resolves, whichever survivor has created it (caller: %i)',
+    { tags: 'full' },
     async (caller) => {
       const [voter, ...lost] = await createCluster();
       const survivors = [voter, await start()];
@@ -269,7 +272,9 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     },
   );
 
-  test('an embedded cluster keeps its locks while the secret is rotated in three rolling deploys', async () => {
+  test('an embedded cluster keeps its locks while the secret is rotated in three rolling deploys', {
+    tags: 'full',
+  }, async () => {
     const [oldFirst, newFirst] = [`${SECRET},${OTHER_SECRET}`, `${OTHER_SECRET},${SECRET}`];
     let pods: Pod[] = await createCluster();
     const expectFirstHeld = await hold('first', oldFirst);
@@ -381,7 +386,9 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     expect(history.stdout + history.stderr).toContain('lease-expired');
   });
 
-  test("an instance that runs on a copy of the only voter's directory moves it aside and joins the original, even if the copy's log is longer", async () => {
+  test("an instance that runs on a copy of the only voter's directory moves it aside and joins the original, even if the copy's log is longer", {
+    tags: 'full',
+  }, async () => {
     const first = await start();
     expect(await init()).toMatchObject({ code: 0 });
     await expectGrant(first);
@@ -446,7 +453,9 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     }
   });
 
-  test('embedded instances that left one by one remember their cluster after a restart, and refuse lockd init without --replaces', async () => {
+  test('embedded instances that left one by one remember their cluster after a restart, and refuse lockd init without --replaces', {
+    tags: 'full',
+  }, async () => {
     const [first, second, last] = await createCluster();
     const { clusterId } = await statusOf(first);
     for (const pod of [first, second]) await close(pod);
@@ -462,7 +471,9 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectGrant(pods[0]!);
   });
 
-  test('a new instance with a wrong secret stays pending, which stalls the rollout, while the existing cluster keeps serving', async () => {
+  test('a new instance with a wrong secret stays pending, which stalls the rollout, while the existing cluster keeps serving', {
+    tags: 'full',
+  }, async () => {
     const pods = await createCluster();
     const wrong = await start({ secret: OTHER_SECRET });
     // Wait longer than an instance needs to conclude that no cluster exists.

@@ -90,7 +90,7 @@ test('no live process loses a lock early, and a provably dead one leaves neither
 test.each([
   ['takes EAGAIN for a proof', 'code === system.endedCode', "code === system.endedCode || code === 'EAGAIN'"],
   ['checks the socket only before it connects', ') && isInPlace();', ');'],
-])('a probe that %s is caught', async (_, right, wrong) => {
+])('a probe that %s is caught', { tags: 'full' }, async (_, right, wrong) => {
   const built = new URL('../../dist/storage/life.js', import.meta.url);
   const source = readFileSync(built, 'utf8');
   expect(source).toContain(right);

@@ -2,7 +2,7 @@
 // oxlint-disable vitest/no-standalone-expect -- The methods of `World` run only inside tests.
 import * as current from '@lockd/client';
 import { HOLD_METADATA, notesOf } from '@lockd/client/protocol';
-import { Release } from '@lockd/testkit';
+import { firstUnlessFull, Release } from '@lockd/testkit';
 import fc from 'fast-check';
 import { type OpenTestCluster, TestCluster } from 'lockd/service';
 import { afterAll, expect, test, vi } from 'vitest';
@@ -14,17 +14,17 @@ vi.mock('@lockd/client', async (original) => {
   const sdk = await original<typeof current>();
   return { ...sdk, connect: vi.fn<typeof sdk.connect>(sdk.connect) };
 });
-const RELEASES = {
-  '0.4.0': new Release('0.4.0'),
-  '0.5.0': new Release('0.5.0'),
-  '0.6.0': new Release('0.6.0'),
-  '0.7.0': new Release('0.7.0'),
-};
-type Version = keyof typeof RELEASES | 'current';
+const releases: Partial<Record<Version, Release>> = {};
+type Version = '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0' | 'current';
 const knowsPauses = (version: Version): boolean => version === '0.7.0' || version === 'current';
 afterAll(() => {
-  for (const release of Object.values(RELEASES)) release.remove();
+  for (const release of Object.values(releases)) release.remove();
 });
+
+function releaseOf(version: Version): Release {
+  releases[version] ??= new Release(version);
+  return releases[version];
+}
 
 const SECOND = 1000;
 const MINUTE = 60 * SECOND;
@@ -119,7 +119,7 @@ class World {
 
   async start(version: Version): Promise<Instance> {
     if (version !== 'current')
-      vi.mocked(current.connect).mockImplementationOnce((await RELEASES[version].client()).connect);
+      vi.mocked(current.connect).mockImplementationOnce((await releaseOf(version).client()).connect);
     const { cluster } = this.#open;
     const client = await cluster.advanceUntil(
       cluster.connect({ sessionTtl: '4s', releaseTimeout: '1s', onReleaseError: () => {} }),
@@ -503,13 +503,15 @@ function play({ steps, bodies }: History, old: Version): Promise<World> {
 const RUNS = { numRuns: Number(process.env['SCHEDULE_HISTORIES'] ?? 1), endOnFailure: true, unbiased: true };
 vi.setConfig({ testTimeout: RUNS.numRuns * 5 * MINUTE });
 
-test.each<[string, Version]>([
-  ['every due tick ends, is skipped or is reported, and the listed states agree with a model', 'current'],
-  ['the model also holds through upgrades from 0.7.0 and rollbacks', '0.7.0'],
-  ['the model also holds through upgrades from 0.6.0 and rollbacks', '0.6.0'],
-  ['the model also holds through upgrades from 0.5.0 and rollbacks', '0.5.0'],
-  ['through upgrades from 0.4.0 and rollbacks, no tick runs after it has ended, and no runs overlap', '0.4.0'],
-])('%s', async (_, old) => {
+test.each(
+  firstUnlessFull<[string, Version]>([
+    ['every due tick ends, is skipped or is reported, and the listed states agree with a model', 'current'],
+    ['the model also holds through upgrades from 0.7.0 and rollbacks', '0.7.0'],
+    ['the model also holds through upgrades from 0.6.0 and rollbacks', '0.6.0'],
+    ['the model also holds through upgrades from 0.5.0 and rollbacks', '0.5.0'],
+    ['through upgrades from 0.4.0 and rollbacks, no tick runs after it has ended, and no runs overlap', '0.4.0'],
+  ]),
+)('%s', async (_, old) => {
   await fc.assert(
     fc.asyncProperty(histories, async (history) => {
       await play(history, old);
@@ -526,13 +528,15 @@ test('a history with every fault reaches each outcome of the model', async () =>
   );
 });
 
-test.each<[Version, number]>([
-  ['0.4.0', 60],
-  ['0.5.0', 61],
-  ['0.6.0', 62],
-  ['0.7.0', 64],
-  ['current', 63],
-])('instances of %s obey a pause', async (version, seconds) => {
+test.each(
+  firstUnlessFull<[Version, number]>([
+    ['current', 63],
+    ['0.4.0', 60],
+    ['0.5.0', 61],
+    ['0.6.0', 62],
+    ['0.7.0', 64],
+  ]),
+)('instances of %s obey a pause', async (version, seconds) => {
   const { runs } = await inWorld(['short'], (world) =>
     world.inject('pause', seconds * SECOND, version, async () => {}),
   );

@@ -3,7 +3,7 @@ import { networkInterfaces, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@lockd/client';
-import { firstUnlessFull, LockdProcess, neighbouringPorts, Release, until } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts, Release, until } from '@lockd/testkit';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ApiClient } from '../../../src/embed/kubernetes/api-client.ts';
 import { readServiceAccount } from '../../../src/embed/kubernetes/service-account.ts';
@@ -266,7 +266,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       expect((await statusWhen(await namespace.embed({ ...pod, environment }), isReady)).clusterId).toBe(clusterId);
     });
 
-    it.each(firstUnlessFull([{}, { app: 'shop' }]))(
+    it.each([{}, { app: 'shop' }])(
       "a new pod joins the cluster of a lockd 0.3.0 pod, and clients switch to its replacement after all pods are lost (old pod's labels: %o)",
       async (labels) => {
         const release = new Release('0.3.0');

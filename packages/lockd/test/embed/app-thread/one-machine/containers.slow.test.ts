@@ -103,7 +103,7 @@ test("onCrash: 'release' frees the locks of killed containers, but not of a stop
   expect(await waiter.call('isFree', 'kept')).toBe(false);
 });
 
-test('30 containers that start at once on a new volume all get the lock, one at a time', async () => {
+test('30 containers that start at once on a new volume all get the lock, one at a time', { tags: 'full' }, async () => {
   const counter = join(temporaryDirectory(), 'counter');
   writeFileSync(counter, '0');
   const body = `

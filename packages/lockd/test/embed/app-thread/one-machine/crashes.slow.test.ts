@@ -82,7 +82,9 @@ test('history and why tell a crash from a timeout', async () => {
   }
 });
 
-test('under a host of 0.6.0 the option warns, and takes effect once a newer process hosts', async () => {
+test('under a host of 0.6.0 the option warns, and takes effect once a newer process hosts', {
+  tags: 'full',
+}, async () => {
   const release = new Release('0.6.0');
   onTestFinished(() => release.remove());
   const { start } = await machine();
@@ -97,7 +99,7 @@ test('under a host of 0.6.0 the option warns, and takes effect once a newer proc
   expect([await waiter.call('isFree', 'old'), await waiter.call('isFree', 'early')]).toEqual([false, false]);
 });
 
-test('after a rollback of the host to 0.6.0, a holder keeps its lock, and warns', async () => {
+test('after a rollback of the host to 0.6.0, a holder keeps its lock, and warns', { tags: 'full' }, async () => {
   const release = new Release('0.6.0');
   onTestFinished(() => release.remove());
   const { start } = await machine();

@@ -74,7 +74,7 @@ describe.skipIf(process.platform !== 'linux')("onCrash: 'release' on several mac
     expect(await sibling.end('exit')).not.toContain('onCrash');
   });
 
-  test('warns under a leader of 0.8.0, and works once that is a follower', async () => {
+  test('warns under a leader of 0.8.0, and works once that is a follower', { tags: 'full' }, async () => {
     const release = new Release('0.8.0');
     onTestFinished(() => release.remove());
     const startOld = (machine: number) => start(machine, { onCrash: 'keep' }, release.urlOf('lockd/dist/esm/index.js'));

@@ -155,7 +155,9 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     expect(await roles(other)).toEqual(['voter 1']);
   });
 
-  test('a process can share its data directory with a lockd 0.3 process that runs the node, and take the node over from it', async () => {
+  test('a process can share its data directory with a lockd 0.3 process that runs the node, and take the node over from it', {
+    tags: 'full',
+  }, async () => {
     const release = new Release('0.3.0');
     onTestFinished(() => release.remove());
     const old = release.urlOf('lockd/dist/esm/index.js');
