@@ -1,18 +1,15 @@
-// `npm run release`: runs `.ci/run --full`, packs, and prints what would be published. It publishes nothing.
-// --repository URL, --bugs URL and --homepage URL set these fields of package.json. The site of a registry needs
-// `repository` to resolve the links of the README.
+// `npm run release`: packs, tests those archives with `.ci/run --full`, which ends with the comparison against the
+// newest release, and prints what would be published. It publishes nothing.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { readAddresses } from './lib/addresses.mjs';
 import { readJson, root } from './lib/root.mjs';
 import { run } from './lib/run.mjs';
+import { build, install } from './lib/setup.mjs';
 
-const addresses = readAddresses();
-for (const [name, address] of Object.entries(addresses)) {
-  if (!URL.canParse(String(address))) fail(`--${name} ${String(address)}: give a URL`);
-}
+const addresses = readAddresses('release');
 
 const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trim();
 if (git('status', '--porcelain') !== '') fail('there are changes that are not committed');
@@ -22,15 +19,20 @@ if (!readFileSync(join(root, 'CHANGELOG.md'), 'utf8').includes(`## [${version}]`
   fail(`CHANGELOG.md has no heading "## [${version}]"`);
 
 const commit = git('rev-parse', 'HEAD');
-if ((await run(join(root, '.ci', 'run'), ['--full'])) !== 0) fail('.ci/run did not pass');
+if (((await install()) || (await build())) !== 0) fail('the build did not pass');
+// Import this late: in a fresh clone, the bundler that it needs exists only after the installation.
+const { packInto } = await import('./package/archive.mjs');
+const dist = join(root, 'dist');
+const archives = join(root, '.tsbuild', 'archives');
+for (const folder of [archives, dist]) rmSync(folder, { recursive: true, force: true });
+await packInto(archives, addresses);
+
+if ((await run(join(root, '.ci', 'run'), ['--full'], { env: { TESTED_ARCHIVES: archives } })) !== 0)
+  fail('.ci/run did not pass');
 if (git('rev-parse', 'HEAD') !== commit || git('status', '--porcelain') !== '')
   fail('the repository changed during the checks: run them again');
 
-// Import this late, because it needs dependencies that the checks have installed.
-const { packInto } = await import('./package/archive.mjs');
-const dist = join(root, 'dist');
-rmSync(dist, { recursive: true, force: true });
-await packInto(dist, addresses);
+cpSync(archives, dist, { recursive: true });
 
 process.stdout.write(`\nCommit ${git('rev-parse', '--short', 'HEAD')} would be published as\n`);
 for (const file of readdirSync(dist).filter((name) => name.endsWith('.tgz'))) {
@@ -53,15 +55,6 @@ if (process.getuid?.() !== 0 && process.env.CI_REQUIRE_ALL !== '1')
 process.stdout.write(
   `\nNothing has been published. To release it: git tag v${version} && git push origin v${version}\n`,
 );
-
-function readAddresses() {
-  const text = { type: 'string' };
-  try {
-    return parseArgs({ options: { repository: text, bugs: text, homepage: text } }).values;
-  } catch (error) {
-    return fail(`${error.message}\nusage: npm run release -- [--repository URL] [--bugs URL] [--homepage URL]`);
-  }
-}
 
 function fail(why) {
   process.stderr.write(`release: ${why}\n`);

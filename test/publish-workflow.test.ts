@@ -5,6 +5,20 @@ import { basename, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 
 const workflow = readFileSync(new URL('../.github/workflows/publish.yml', import.meta.url), 'utf8');
+const job = (name: string): string => new RegExp(`^  ${name}:\n(?:    .*\n)+`, 'm').exec(workflow)?.[0] ?? '';
+
+test('the job that packs runs no other command of npm or CI', () => {
+  expect(job('pack').match(/\b(?:np[mx]|pnpm) \S+ \S+|\.ci\/\S+|uses: \.\S+/g)).toEqual(['npm run pack']);
+});
+
+test.each(['attach', 'publish'])(
+  'the job %s takes the tested archives by their ID, and awaits no benchmark',
+  (name) => {
+    expect(job('checks')).toMatch(/full: true\s+archives: .* needs\.pack\.outputs\.archives /);
+    expect(job(name)).toMatch(/artifact-ids: .* needs\.pack\.outputs\.archives /);
+    expect(job(name)).toContain('needs: [pack, checks]\n');
+  },
+);
 
 test.skipIf(process.platform === 'win32')(
   'publishing skips what exists, outlasts a refusal, and tags a prerelease',

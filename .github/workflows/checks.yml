@@ -30,7 +30,7 @@ jobs:
     outputs:
       steps: ${{ steps.list.outputs.steps }}
     steps:
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - id: list
@@ -50,14 +50,14 @@ jobs:
       options: --privileged --init
     timeout-minutes: ${{ inputs.full && 150 || 45 }}
     steps:
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           # The tests build earlier releases from the history.
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/prepare
       - if: inputs.archives
-        uses: actions/download-artifact@v8
+        uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           artifact-ids: ${{ inputs.archives }}
           path: .tsbuild/archives

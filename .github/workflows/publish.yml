@@ -8,28 +8,31 @@ permissions:
   contents: read
 
 jobs:
-  release:
+  # Runs no test and no install script, and restores no cache, so only locked packages can affect the archives.
+  pack:
     runs-on: ubuntu-24.04
-    # The same container as in ci.yml, because `npm run release` runs .ci/run.
-    container:
-      image: node:20-bookworm
-      options: --privileged --init
-    timeout-minutes: 90
+    timeout-minutes: 20
+    outputs:
+      # Any job could upload other files under the artifact's name, but not under its ID.
+      archives: ${{ steps.upload.outputs.artifact-id }}
     steps:
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
-          fetch-depth: 0
           persist-credentials: false
-      - uses: ./.github/actions/prepare
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: 24
+          package-manager-cache: false
       - name: Check that the tag names the version
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
+      - name: Check that the changelog describes the version
+        run: grep --fixed-strings "## [${GITHUB_REF_NAME#v}]" CHANGELOG.md
       # Provenance requires that `repository` names the repository of this workflow.
       - run: |
           url="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
-          npm run release -- --repository "git+$url.git" --bugs "$url/issues" --homepage "$url"
-      - name: Measure this release on the runner
-        run: npm run --silent bench -- --output json > dist/benchmark-on-runner.json
-      - uses: actions/upload-artifact@v7
+          npm run pack -- --repository "git+$url.git" --bugs "$url/issues" --homepage "$url"
+      - id: upload
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: archives
           path: |
@@ -37,13 +40,38 @@ jobs:
             dist/*.cdx.json
             dist/*.tar.gz
             dist/SHA256SUMS
-            dist/benchmark-on-runner.json
           if-no-files-found: error
+          overwrite: true
+
+  checks:
+    needs: pack
+    uses: ./.github/workflows/checks.yml
+    with:
+      full: true
+      archives: ${{ needs.pack.outputs.archives }}
+
+  # No job waits for this one, because a shared runner can spoil a measurement.
+  benchmark:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - run: npm run --silent bench -- --output json > benchmark-on-runner.json
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: benchmark
+          path: benchmark-on-runner.json
           overwrite: true
 
   # Independent of `publish`, so that the release can be obtained even if npm's registry refuses it.
   attach:
-    needs: release
+    needs: [pack, checks]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
@@ -52,9 +80,9 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v8
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
-          name: archives
+          artifact-ids: ${{ needs.pack.outputs.archives }}
       - run: sha256sum --check SHA256SUMS
       # A new release gets its files at once, because an immutable release accepts none later.
       - name: Create the release, or add the files to one that exists
@@ -70,20 +98,20 @@ jobs:
 
   # A separate job, so that no test or dependency runs with the right to publish.
   publish:
-    needs: release
+    needs: [pack, checks]
     runs-on: ubuntu-24.04
     environment: npm
     timeout-minutes: 10
     permissions:
       id-token: write
     steps:
-      - uses: actions/setup-node@v7
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 24
           package-manager-cache: false
-      - uses: actions/download-artifact@v8
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
-          name: archives
+          artifact-ids: ${{ needs.pack.outputs.archives }}
       - name: Publish each archive whose version the registry lacks
         run: |
           status=0

@@ -8,7 +8,7 @@ runs:
       shell: bash
     - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2 strace systemd
       shell: bash
-    - uses: mamba-org/setup-micromamba@v3
+    - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
