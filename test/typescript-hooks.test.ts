@@ -1,5 +1,8 @@
 import { spawnSync } from 'node:child_process';
-import { expect, test } from 'vitest';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { WAIT_MS } from '../tools/testkit/index.js';
 
 const urlOf = (path: string): string => JSON.stringify(new URL(path, import.meta.url));
@@ -11,4 +14,15 @@ test('the module hooks load TypeScript without a warning, also in a worker threa
   const program = `${load}.then(() => new worker_threads.Worker(${JSON.stringify(load)}, { eval: true }))`;
   const result = spawnSync(process.execPath, ['-e', program], { encoding: 'utf8', timeout: WAIT_MS });
   expect(result).toMatchObject({ status: 0, stdout: '1000\n1000\n', stderr: '' });
+});
+
+test('the module hooks load an edited file, and not its cached version', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'lockd-hooks-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, 'program.ts');
+  const args = ['--import', new URL('setup/typescript.mjs', import.meta.url).href, file];
+  for (const word of ['one', 'two', 'two']) {
+    writeFileSync(file, `process.stdout.write('${word}' as string);`);
+    expect(spawnSync(process.execPath, args, { encoding: 'utf8', timeout: WAIT_MS }).stdout).toBe(word);
+  }
 });
