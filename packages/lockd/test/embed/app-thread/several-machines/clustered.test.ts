@@ -362,6 +362,61 @@ describe('the address', () => {
   });
 });
 
+describe('a lost address', () => {
+  /** Returns a machine that has lost `OWN`, and whose instance has moved to `SECOND`. */
+  async function moved(ownName = OWN, isAddressProven = true) {
+    const machine = new FakeMachine();
+    const setAddresses = (...hosts: string[]): void => {
+      machine.resolver.isLocal = (host) => hosts.includes(host);
+      machine.resolver.sourceOf = async () => hosts[0] as string;
+    };
+    machine.names['vm1'] = ownName;
+    machine.report = { ...READY, isAddressProven: true };
+    await machine.embed();
+    machine.report = { ...READY, isAddressProven };
+    setAddresses(SECOND);
+    await machine.world.pass(25_000);
+    expect(machine.hosts).toEqual([OWN, SECOND]);
+    machine.resolver.addressesOf.mockClear();
+    return { machine, setAddresses, lookups: () => machine.resolver.addressesOf.mock.calls.length };
+  }
+
+  test.each([
+    ['listed, and the other one was reached', OWN, true],
+    ['listed, and the other one is behind a firewall', OWN, false],
+    ['that of a name which is loopback here', '127.0.1.1', true],
+  ])('is used again within a second of each return if it is %s', async (_, ownName, isProven) => {
+    const { machine, setAddresses } = await moved(ownName, isProven);
+    for (const outages of [1, 2]) {
+      setAddresses(OWN, SECOND);
+      await machine.world.pass(1000);
+      expect(machine.hosts.slice(2 * outages)).toEqual([OWN]);
+      setAddresses(SECOND);
+      await machine.world.pass(25_000);
+    }
+  });
+
+  test('is not given up again for an address that the machine has lost in the meantime', async () => {
+    const { machine, setAddresses } = await moved('127.0.1.1');
+    for (const hosts of [['192.0.2.21'], [OWN], [SECOND, OWN]]) {
+      setAddresses(...hosts);
+      await machine.world.pass(10_000);
+    }
+    expect(machine.hosts).toEqual([OWN, SECOND, '192.0.2.21', OWN]);
+  });
+
+  test('causes no lookups while it is gone, and few if it returns after the name has changed', async () => {
+    const { machine, setAddresses, lookups } = await moved();
+    machine.names['vm1'] = SECOND;
+    await machine.world.pass(20_000);
+    expect(lookups()).toBe(0);
+    setAddresses(OWN, SECOND);
+    await machine.world.pass(60_000);
+    // Two names, after 1, 3, 7, 15, 30, 45 and 60 s.
+    expect([machine.hosts, lookups()]).toEqual([[OWN, SECOND], 14]);
+  });
+});
+
 describe('status', () => {
   const joining = { state: 'pending', reason: 'joining' } as const;
   test.each<[string, Partial<Report>, object, boolean, object]>([
