@@ -8,7 +8,17 @@
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, chownSync, constants, lstatSync, mkdirSync, readdirSync, statfsSync, unlinkSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  constants,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  statfsSync,
+  unlinkSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
@@ -133,7 +143,7 @@ export function createCrashProbe(system: LifeSystem, onUnprovable: (error: Error
         for (const each of unused(system.list())) if (await seemsEnded(each)) ended.push(each);
         for (const each of unused(ended)) system.remove(each);
       } catch {
-        // No client has used the option, or the next sweep tries again.
+        // The next sweep tries again.
       }
     },
   };
@@ -163,7 +173,8 @@ export function lifeSystem(dataDir: string): LifeSystem {
       if (isLinux) (await dial(folder, subject)).destroy();
       else process.kill(Number(subject), 0);
     },
-    list: () => (isLinux ? readdirSync(folder).filter((name) => hasListened(folder, name)) : []),
+    // Without the folder, no process has used the option. Unlike reading it, that check needs no file descriptor.
+    list: () => (isLinux && existsSync(folder) ? readdirSync(folder).filter((name) => hasListened(folder, name)) : []),
     remove: (subject) => unlinkSync(join(folder, subject)),
   };
 }

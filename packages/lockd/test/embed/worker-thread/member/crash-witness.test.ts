@@ -1,7 +1,7 @@
 import { connectFor } from '@lockd/client/for-embed';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { CONTRADICTED_MS } from '../../../../src/cluster/timing.ts';
+import { CONTRADICTED_MS, WITNESS_SCAN_MS } from '../../../../src/cluster/timing.ts';
 import { MAX_LIVES } from '../../../../src/embed/discovery/control-table.ts';
 import { addressOf } from '../../../../src/embed/discovery/protocol.ts';
 import { CrashWitness } from '../../../../src/embed/worker-thread/member/crash-witness.ts';
@@ -46,6 +46,7 @@ async function holding(hosts = ['a', 'b', 'c'], options = {}) {
 
   function witnessAt({ controller, environment }: Instance) {
     const askLeader = vi.fn<typeof controller.reportCrashes>((report) => controller.reportCrashes(report));
+    const list = vi.fn<() => string[]>(() => [...sockets.keys()]);
     const witness = new CrashWitness({
       clock: environment.node.clock,
       log: { warn: logged },
@@ -55,13 +56,13 @@ async function holding(hosts = ['a', 'b', 'c'], options = {}) {
         async contact(name) {
           if (sockets.get(name)?.()) throw Object.assign(new Error('refused'), { code: 'ECONNREFUSED' });
         },
-        list: () => [...sockets.keys()],
+        list,
         remove: (name) => void sockets.delete(name),
       },
       askLeader,
       onUnprovable: ({ message }) => unprovable.push(message),
     });
-    return { check: () => witness.check(), askLeader };
+    return { check: () => witness.check(), resume: () => witness.resume(), askLeader, list };
   }
 
   const [holder, waiter] = [await start('holder'), await start('waiter')];
@@ -119,6 +120,32 @@ describe('after a crash', () => {
     const [without, reported] = [await play(false), await play(true)];
     expect([without.isOtherFree, reported.isOtherFree]).toEqual([false, true]);
     expect(reported.resumedMs).toBeCloseTo(without.resumedMs, -2.5);
+  });
+
+  test('a process that has never registered is found long after the last event, by rare scans', async () => {
+    const { fleet, holder, witness, msUntilGrant } = await holding(['a']);
+    witness.check();
+    await fleet.time.pass(10 * WITNESS_SCAN_MS);
+    witness.list.mockClear().mockImplementationOnce(() => {
+      throw Object.assign(new Error('too many open files'), { code: 'EMFILE' });
+    });
+    witness.resume();
+    await fleet.time.pass(2 * WITNESS_SCAN_MS);
+    expect(witness.list).toHaveBeenCalledTimes(2);
+    holder.kill();
+    expect(await msUntilGrant()).toBeLessThanOrEqual(WITNESS_SCAN_MS + 100);
+  });
+
+  test('an empty folder is scanned again only when a client connects', async () => {
+    const { fleet, instances, start, holder, witness, msUntilGrant } = await holding(['a']);
+    Object.assign(instances[0]!.environment, { onClient: witness.resume });
+    witness.list.mockReturnValueOnce([]);
+    witness.check();
+    await fleet.time.pass(2 * WITNESS_SCAN_MS);
+    expect(witness.list).toHaveBeenCalledOnce();
+    await start('another');
+    holder.kill();
+    expect(await msUntilGrant()).toBeLessThanOrEqual(WITNESS_SCAN_MS + 100);
   });
 
   test('the next leader gets the report if the leader has died too', async () => {
