@@ -201,9 +201,18 @@ describe('autoInit', () => {
     [{ peers: () => ['a', 'b', 'c'] }, /a function can omit a running cluster.*lockd init/],
     [{ peers: 'kubernetes:app=shop' }, /the pods create their cluster anyway/],
     [{ minVoters: 1 }, /implies `minVoters: 3`/],
-    [{ autoInit: 'false' }, /must be true or false/],
+    [{ autoInit: 'yes' }, /must be true or false/],
   ])('it is rejected with %j', (options, message) => {
     expect(() => settingsOf({ peers: 'a,b,c', autoInit: true, ...options })).toThrow(message);
+  });
+
+  test.each([
+    ['true', true],
+    ['"true" ', true],
+    ['false', undefined],
+    ['', undefined],
+  ])('the string %j of a variable means %s', (given, autoInit) => {
+    expect(settingsOf({ peers: 'a,b,c', autoInit: given as never }).autoInit).toBe(autoInit);
   });
 
   test.each(['autoinit', 'auto_init', 'init', 'bootstrap'])('the misspelling %s causes a warning', (name) => {
