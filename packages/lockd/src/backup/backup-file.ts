@@ -173,7 +173,9 @@ async function readHeader(
   if (format === undefined) {
     const isOurs = head.toString('latin1').startsWith('lockd backup ');
     throw new BackupFileError(
-      isOurs ? `${path} is damaged: its first line (the header) is invalid` : `${path} is not a lockd backup`,
+      isOurs
+        ? `${path} is damaged: its first line (the header) is invalid`
+        : `${path} is not a lockd backup. If it is compressed, unpack it into a plain file`,
     );
   }
   if (Number(format) > FORMAT)

@@ -1,5 +1,6 @@
 import { withGrace } from '@lockd/client/protocol';
 import { LockTable, type TableCounters } from '../lock-table/lock-table.ts';
+import { ORDINARY_BYTES } from '../lock-table/state/footprint.ts';
 import { KeyedLock } from '../lock-table/state/keyed-lock.ts';
 import { FLAG, LockRequest, NO_EXPIRY_MS, partsOf, RequestExtra } from '../lock-table/state/lock-request.ts';
 import {
@@ -11,7 +12,7 @@ import {
   type StateRecord,
 } from '../lock-table/state/records.ts';
 import { NOBODY } from '../lock-table/state/session.ts';
-import type { TableState } from '../lock-table/state/state.ts';
+import type { Completion, TableState } from '../lock-table/state/state.ts';
 import { restMs } from '../lock-table/state/steps.ts';
 
 /**
@@ -21,14 +22,26 @@ import { restMs } from '../lock-table/state/steps.ts';
  * a keyed lock, because its holder does not notice the loss. Every reservation restarts with its full duration.
  */
 export function recoveredState(table: LockTable, index: number, term: number): LockTable {
-  return table.derive((state) => recoveredRecords(state, index, term));
+  return table.derive((state) => recoveredRecords(state, index, term, state.completions.values()));
 }
 
-function* recoveredRecords(state: TableState, index: number, term: number): Generator<StateRecord, void, void> {
+/** Returns the smallest table budget with which a cluster that is recovered from `table` can open a session. */
+export function budgetForRecovery(table: LockTable): number {
+  // All completions are kept, so their size is known without a copy.
+  const rest = table.derive((state) => recoveredRecords(state, table.index + 1, 1, []));
+  return table.recordBytes + rest.estimatedBytes + ORDINARY_BYTES;
+}
+
+function* recoveredRecords(
+  state: TableState,
+  index: number,
+  term: number,
+  completions: Iterable<Completion>,
+): Generator<StateRecord, void, void> {
   // `watermark` tracks the stored nonces of ended sessions. A recovery drops those nonces, so it is reset to 0.
   yield globalsRecord(state, { index, term, watermark: 0 });
   yield levelRecord(state.level);
-  for (const completion of state.completions.values()) yield completionRecord(completion);
+  for (const completion of completions) yield completionRecord(completion);
   const limited = new Set<string>();
   for (const holder of holdersOf(state)) {
     const reservation = reservationOf(state, holder);

@@ -1,4 +1,5 @@
 import { stat } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { type Disk, type ReplayedLog, replayDisk, replayLog, replayStoppedNode, StorageError } from '@lockd/raft/node';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { LockTable } from '../lock-table/lock-table.ts';
@@ -8,6 +9,9 @@ import { asOwnerOf } from '../storage/directory-owner.ts';
 import { isListeningInDirectory } from '../storage/directory-socket.ts';
 import { LockStateMachine } from '../storage/lock-state-machine.ts';
 import { BackupFileError, type BackupHeader, openBackup } from './backup-file.ts';
+import { budgetForRecovery } from './recovered-state.ts';
+
+const USE_A_FILE = 'Write the backup into a plain file, and give its path';
 
 /** What is known of a cluster from a backup, or from the data directory of one of its members. */
 export interface RecoverySource {
@@ -33,11 +37,21 @@ export class RecoverySourceError extends Error {
 /** Reads a backup file, or the data directory of a stopped node. Rejects with a {@link RecoverySourceError}. */
 export async function readSource(path: string): Promise<Required<RecoverySource>> {
   try {
-    return (await stat(path)).isDirectory() ? await readDataDirectory(path) : await readBackup(path);
+    const found = await stat(path);
+    if (found.isDirectory()) return await readDataDirectory(path);
+    // A backup is read twice: to verify it, and to load it.
+    if (!found.isFile()) throw new RecoverySourceError(`${path} is a pipe or device. ${USE_A_FILE}`);
+    return await readBackup(path);
   } catch (error) {
     if (error instanceof RecoverySourceError) throw error;
     throw new RecoverySourceError(describe(path, error), { cause: error });
   }
+}
+
+/** Like {@link readSource}, and also returns the table budget that a restore needs. */
+export async function readForRestore(path: string): Promise<{ source: RecoverySource; neededBytes: number }> {
+  const source = await readSource(path);
+  return { source, neededBytes: budgetForRecovery(source.table) };
 }
 
 /** Rejects with a {@link BackupFileError}, a `StorageError`, or an error of the file system. */
@@ -106,5 +120,6 @@ function describe(path: string, error: unknown): string {
     return `${path}: ${error.message}. ${error.remedy}`;
   }
   const { code, message } = error as NodeJS.ErrnoException;
+  if (code === 'ENOENT' && basename(path) === '-') return `a backup cannot be read from stdin. ${USE_A_FILE}`;
   return code === 'ENOENT' ? `${path} does not exist` : `${path} cannot be read: ${message}`;
 }

@@ -12,6 +12,7 @@ const BASE_BYTES = 32 * MIB;
  */
 const HEAP_SHARE = 1 / 3;
 const BUDGET_MIN_BYTES = 4 * MIB;
+const ROUND_MIB = 64;
 const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size[= ]"?(\d+)/g;
 
 /** The settings that determine the heap limit of a thread. */
@@ -44,4 +45,9 @@ export function tableBudgetBytes(limits: HeapLimits = ownHeapLimits()): number {
   const oldMib = flagMib || workerOldMib || Number.POSITIVE_INFINITY;
   const oldBytes = Math.min(oldMib * MIB, totalBytes - Math.min(workerYoungMib, YOUNG_MIB) * MIB);
   return Math.max(BUDGET_MIN_BYTES, Math.floor((oldBytes - BASE_BYTES) * HEAP_SHARE));
+}
+
+/** Returns a round `--max-old-space-size` that gives the lock table at least this budget. */
+export function oldSpaceMibFor(budgetBytes: number): number {
+  return ROUND_MIB * Math.ceil((budgetBytes / HEAP_SHARE + BASE_BYTES) / MIB / ROUND_MIB);
 }

@@ -1,5 +1,6 @@
 import { membersOf, type NodeId, type RaftStatus } from '@lockd/raft';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import { ORDINARY_BYTES } from '../lock-table/state/footprint.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import type { LocalSession } from './local-session.ts';
@@ -22,8 +23,6 @@ const ANSWERS_SHARE = 1 / 4;
 export const WARN_EVERY_MS = 60_000;
 /** Up to this many sessions are tracked before those without pending commands are pruned. */
 const FEW_SESSIONS = 64;
-/** Upper estimate for the bytes of one session or lock, unless it has large metadata. */
-export const ORDINARY_BYTES: number = 8 * 1024;
 const MIB = 1024 * 1024;
 
 export interface MemoryUse {

@@ -9,7 +9,7 @@ import type { TurnSchedule } from '@lockd/raft/node';
 import { condition } from '../explain/conditions.ts';
 import { COMMAND, type Command, MODE, OP, OPCODE, OPTION } from '../lock-table/commands/definitions.ts';
 import type { LockTable, RecordCounts } from '../lock-table/lock-table.ts';
-import { BYTES, recordsOfJob, recordsOfRequest } from '../lock-table/state/footprint.ts';
+import { BYTES, ORDINARY_BYTES, recordsOfJob, recordsOfRequest } from '../lock-table/state/footprint.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
 import type { RecordTally } from '../lock-table/state/record-tally.ts';
 import type { AccessFile } from '../security/access-file.ts';
@@ -18,7 +18,7 @@ import { NO_CREDENTIAL, RecordAccounts } from '../security/record-accounts.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { InFlight } from './in-flight.ts';
-import { type MemoryGuard, type MemoryUse, memoryText, ORDINARY_BYTES, WARN_EVERY_MS } from './memory-guard.ts';
+import { type MemoryGuard, type MemoryUse, memoryText, WARN_EVERY_MS } from './memory-guard.ts';
 import { FEWER_RECORDS } from './refusals.ts';
 
 /** Fraction of the memory budget that new job records and latches must leave free. */

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   lstatSync,
@@ -13,9 +14,11 @@ import {
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { ContentHash } from '@lockd/raft/node';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type BackupHeader, openBackup, writeBackup } from '../../src/backup/backup-file.ts';
+import { readSource } from '../../src/backup/recovery-source.ts';
 
 const CONTENT = Buffer.from('what a node knows '.repeat(1000));
 
@@ -121,4 +124,16 @@ test('openBackup() rejects a backup file with a changed byte, a truncation or ex
   }
   writeFileSync(file, Buffer.concat([whole, whole]));
   await expect(openBackup(file)).rejects.toThrow('incomplete');
+});
+
+test('a compressed backup, and `-` for stdin, are refused with the advice to use a plain file', async () => {
+  await write(file, headerOf(CONTENT), inPieces(CONTENT));
+  writeFileSync(file, gzipSync(readFileSync(file)));
+  await expect(readSource(file)).rejects.toThrow('unpack it into a plain file');
+  await expect(readSource(join(directory, '-'))).rejects.toThrow('into a plain file');
+});
+
+test.skipIf(process.platform === 'win32')('a pipe is refused without waiting for its writer', async () => {
+  execFileSync('mkfifo', [file]);
+  await expect(readSource(file)).rejects.toThrow(/is a pipe or device.*into a plain file/);
 });

@@ -63,9 +63,9 @@ export async function init(settings: Settings): Promise<number> {
 
 /** Only a restore loads Raft and LevelDB. */
 async function readBackup(path: string): Promise<Backup> {
-  const { readSource } = await import('../../backup/recovery-source.ts');
+  const { readForRestore } = await import('../../backup/recovery-source.ts');
   const { sourceFailure } = await import('./source-failure.ts');
-  return { path, source: await readSource(resolve(path)).catch(sourceFailure) };
+  return { path, ...(await readForRestore(resolve(path)).catch(sourceFailure)) };
 }
 
 async function confirm(question: string): Promise<boolean> {

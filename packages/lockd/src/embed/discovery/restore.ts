@@ -2,8 +2,10 @@
 import { originalName } from '@lockd/client/protocol';
 import { pauseAfter, pauseCoverage } from '../../backup/pause.ts';
 import type { RecoverySource } from '../../backup/recovery-source.ts';
+import { oldSpaceMibFor } from '../../node/table-budget.ts';
 import { isoTime } from '../../support/clock.ts';
 import { ControlConnection, type Dialer } from './control-connection.ts';
+import { shortList } from './discovery-result.ts';
 import { InitError } from './init-error.ts';
 import { addressOf, type LogSummary, type Report } from './protocol.ts';
 
@@ -11,13 +13,18 @@ export const RESTORE_GUIDE = 'docs/operate/backup.md#restore-embedded-instances'
 export const NO_RESTORE_IN_PODS =
   "with peers: 'kubernetes:…', a backup cannot be restored, because the pods create their cluster by themselves. To keep records beyond the loss of all pods, use a StatefulSet with volumes and peers: 'dns:NAME'";
 
+const MIB = 1024 * 1024;
 /** As Base64, a piece of this size fits a frame. */
-const PIECE_BYTES = 1024 * 1024;
+const PIECE_BYTES = MIB;
+/** The recommended heap leaves room for new jobs, which a nearly full table refuses. */
+const HEADROOM = 1.25;
 
 /** A backup file or the data directory of a stopped node, which has been read and verified. */
 export interface Backup {
   readonly path: string;
   readonly source: RecoverySource;
+  /** See `budgetForRecovery`. Absent if a copy of lockd 0.9 in this process has read the backup. */
+  readonly neededBytes?: number;
 }
 
 /** Returns the lines that state what a restore keeps and loses. */
@@ -46,6 +53,17 @@ export function* piecesOf({ source: { table } }: Backup): Generator<string, void
   } finally {
     snapshot.cancel();
   }
+}
+
+/** Returns why these instances have no room for a backup, if so. The smallest budget of any member limits a cluster. */
+export function whyTooLarge(neededBytes: number, reports: readonly Report[]): string | undefined {
+  const small = reports.flatMap(({ client, isLeaving, tableBudgetBytes = Number.POSITIVE_INFINITY }) =>
+    isLeaving === true || tableBudgetBytes >= neededBytes
+      ? []
+      : `${addressOf(client)} has ${Math.floor(tableBudgetBytes / MIB)} MiB`,
+  );
+  if (small.length === 0) return undefined;
+  return `the backup was not restored, because it needs ${Math.ceil(neededBytes / MIB)} MiB in the lock table of each instance, but ${shortList(small)}. Restart the application there with --max-old-space-size=${oldSpaceMibFor(HEADROOM * neededBytes)} or more in NODE_OPTIONS, and restore again`;
 }
 
 /**

@@ -76,6 +76,9 @@ export const BYTES = {
   pointer: 8,
 } as const;
 
+/** Upper estimate for the bytes of one session or lock, unless it has large metadata. */
+export const ORDINARY_BYTES: number = 8 * 1024;
+
 /**
  * A waiting request is indexed under at most this many of the locks that its caller holds. This bounds the cost of
  * ending the wait.

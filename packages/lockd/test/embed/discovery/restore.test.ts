@@ -1,5 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import { budgetForRecovery, recoveredState } from '../../../src/backup/recovered-state.ts';
 import { type Backup, piecesOf } from '../../../src/embed/discovery/restore.ts';
+import { Controller } from '../../../src/embed/worker-thread/member/controller.ts';
+import { ORDINARY_BYTES } from '../../../src/lock-table/state/footprint.ts';
+import { TableFixture } from '../../lock-table/table-fixture.ts';
 import { including } from '../helpers.ts';
 import { report } from '../kubernetes/examples.ts';
 import { Fleet, type Instance } from '../worker-thread/member/fleet.ts';
@@ -123,6 +127,57 @@ describe('lockd init --from', () => {
     expect(await fleet.finish(connection.request('bootstrap', args))).toMatchObject({
       message: 'the snapshot is incomplete',
     });
+    expect(instance.changes).toEqual([]);
+  });
+});
+
+describe('the size of a backup', () => {
+  /** Returns a backup with records, reservations and held locks, and the smallest budget with which a session opens. */
+  async function sized() {
+    const { backup, ...rest } = await backedUp();
+    const fixture = new TableFixture();
+    const client = fixture.open('client');
+    for (let count = 0; count < 20; count++) {
+      client.acquire(`job-${count}`, 0, { onceKey: 'key', lockDelayMs: 1000 });
+      client.complete(client.seq, 'key');
+      client.acquire(`held-${count}`, 0, { lockDelayMs: count % 2 });
+    }
+    const { table } = fixture;
+    const neededBytes = recoveredState(table, table.index + 1, 1).estimatedBytes + ORDINARY_BYTES;
+    const start = (host: string, tableBudgetBytes: number | undefined, volume = {}) =>
+      rest.fleet.start(host, volume, {}, (environment) =>
+        Controller.open({ ...environment, node: { ...environment.node, tableBudgetBytes } }),
+      );
+    expect(table.counters().completions).toBe(20);
+    const large: Backup = { ...backup, source: { ...backup.source, table }, neededBytes: budgetForRecovery(table) };
+    return { ...rest, backup: large, neededBytes, start };
+  }
+
+  test('one instance without room refuses it before the pause, and before a surviving log is quarantined', async () => {
+    const { fleet, old, cluster, backup, neededBytes, start } = await sized();
+    const survivor = await start('a', neededBytes, old[0].volume);
+    await start('d', neededBytes - 1);
+    await fleet.time.pass(5000);
+    await expect(fleet.init({ replaces: cluster?.id, force: true }, undefined, backup)).rejects.toThrow(
+      /was not restored.* but d:7101 has .*--max-old-space-size=64 /,
+    );
+    expect([fleet.initLines, survivor.changes]).toEqual([[], []]);
+    expect(survivor.controller.service?.driver.condition()).toBe('serving');
+  });
+
+  test('sessions, held locks, a leaving instance and one that reports no budget do not count', async () => {
+    const { fleet, backup, neededBytes, start } = await sized();
+    const staying = [await start('d', neededBytes), await start('e', undefined)];
+    (await start('f', 1)).controller.setLeaving(true);
+    await fleet.init(NOW, undefined, backup);
+    await fleet.ready(...staying);
+    expect(staying[0]?.controller.status().conditions?.map(({ code }) => code)).not.toContain('table-full');
+  });
+
+  test('the instance itself refuses it if the command does not check', async () => {
+    const { fleet, backup, neededBytes, start } = await sized();
+    const instance = await start('d', neededBytes - 1);
+    await expect(fleet.init(NOW, undefined, { ...backup, neededBytes: 0 })).rejects.toThrow('--max-old-space-size');
     expect(instance.changes).toEqual([]);
   });
 });
