@@ -139,6 +139,9 @@ export class Acquiring {
     extra: AcquireOptions | undefined,
     hooks: Hooks | undefined,
   ): Promise<Answer | undefined> {
+    const sharedLoss = options ? sharedLossOf(this.#core, this.#holding, wireNames, options) : undefined;
+    const loss = sharedLoss?.();
+    if (loss !== undefined) return this.#rejectLater(loss);
     // A closing client still accepts the re-entry of a held lock, because it continues work that has already begun.
     if (!(options?.reentrant instanceof HeldLock && options.reentrant.held)) this.#shutdown.refuseFromOutside();
     const isInside = this.#sections.isInside;
@@ -180,14 +183,11 @@ export class Acquiring {
       given.timeout === undefined
         ? undefined
         : new ResponseTimeout(this.#core.timers, checkDuration(given.timeout, '`timeout`', 1), onWaiting);
-    const sharedLoss = sharedLossOf(this.#core, this.#holding, wireNames, given);
     let asked = given;
     const ask = (failure?: LockdError): Promise<Answer | undefined> => {
       // Before a retry, check again whether the client is closing. `close()` cancels only pending requests, so it
       // misses an acquire that is between two attempts.
       if (failure !== undefined && !isInside && this.#shutdown.hasBegun) throw closedError('not-applied');
-      const loss = sharedLoss?.();
-      if (loss !== undefined) return this.#rejectLater(loss);
       // A retry does not steal again. Two clients that each stole the lock back after losing it would livelock.
       if (failure?.code === 'LOCKD_LOST') asked = { ...given, steal: false };
       // The list of the caller's held locks is rebuilt for each attempt, because a retry may run in a new session.

@@ -57,9 +57,9 @@ const groupsByTerm = new WeakMap<HeldLock, JobGroup>();
 /**
  * Decides whether a `once` or `cronJob` job may start, and whether it is recorded as done.
  *
- * An interrupted job is not recorded, because it may have returned early. A job is interrupted if `close()` aborted a
- * signal that the job may be following or ended one of its watches, or if an enclosing lock was lost. A signal counts
- * only if the application has read it.
+ * An interrupted job is not recorded, because it may have returned early. A job is interrupted if `close()` or a tick's
+ * `maxHold` aborted a signal that the job may be following, if `close()` ended one of its watches, or if an enclosing
+ * lock was lost. A signal counts only if the application has read it.
  */
 export class Jobs {
   readonly results: JobResults;
@@ -157,7 +157,8 @@ export class Jobs {
     const outer = enclosing.map(HeldLock.holdOf).flatMap((hold) => [hold, hold.root]);
     const isClosed = [...job.holds, ...outer].some((hold) => hold.isInterrupted);
     if (isClosed || job.hasEndedWatch || job.number <= this.#interruptedCount) return own.closedLoss();
-    return outer.flatMap((hold) => (hold.isSignalGiven ? (hold.loss() ?? hold.overrunLoss ?? []) : []))[0];
+    const losses = outer.flatMap((hold) => (hold.isSignalGiven ? (hold.loss() ?? []) : []));
+    return losses[0] ?? [...job.holds, ...outer].find(isStoppedByOverrun)?.overrunLoss;
   }
 
   /**
@@ -170,7 +171,8 @@ export class Jobs {
     for (const job of jobsOf(this.#holding.enclosing())) {
       if (job.holds.add(hold).size < job.pruneSize) continue;
       // Forget locks that have ended, because a long job may take any number of locks, one after another.
-      for (const each of job.holds) if (each.isOver && !each.isInterrupted) job.holds.delete(each);
+      for (const each of job.holds)
+        if (each.isOver && !each.isInterrupted && !isStoppedByOverrun(each)) job.holds.delete(each);
       job.pruneSize = Math.max(MIN_PRUNE_SIZE, 2 * job.holds.size);
     }
   }
@@ -268,6 +270,11 @@ async function waitIn<Result>(
     offAbort(signal, relay);
     for (const group of groups) group.waiting.delete(request);
   }
+}
+
+/** Whether the application has read the signal of a tick or of its re-entry, and the tick's `maxHold` has aborted it. */
+function isStoppedByOverrun(hold: Hold): boolean {
+  return hold.isSignalGiven && hold.overrunLoss !== undefined;
 }
 
 function jobsOf(locks: readonly HeldLock[]): readonly Job[] {

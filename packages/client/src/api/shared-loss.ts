@@ -28,8 +28,10 @@ export function sharedLossOf(
   // A function may have taken its lost lock again, with a plain call. Calls under the new lock share only that one.
   const intact = locks.filter(isIntact);
   const shared = intact.length > 0 ? intact : locks;
-  return () => {
-    if (shared.some(isIntact)) return undefined;
+  return (grantedToken = 0) => {
+    const lock = shared.find(isIntact);
+    // Overlapping holders have one fencing token. After a reconnect, a larger one can arrive before the loss's notice.
+    if (lock !== undefined) return grantedToken > lock.token ? HeldLock.holdOf(lock).unnoticedLoss() : undefined;
     // A closed client rejects the call with LOCKD_CLOSED.
     return shared.map(HeldLock.reportLoss).find((loss) => loss !== undefined && loss.reason !== 'client-closed');
   };

@@ -504,6 +504,11 @@ export class Hold implements Deadline {
     return this.#lostError('client-closed', 'applied');
   }
 
+  /** Returns the `LockLost` for a lock that has provably ended, although the server's notice has not arrived. */
+  unnoticedLoss(): LockLost {
+    return this.#lostError('unknown', 'applied');
+  }
+
   /** Aborts when another request announces a steal. */
   get wanted(): AbortSignal {
     this.#wanted ??= new ListenedSignal(this.host.keepContext());

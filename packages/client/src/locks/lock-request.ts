@@ -208,12 +208,13 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   #take(token: number, detail: GrantDetail | null, isImmediate: boolean, isLeadersPush: boolean): void {
     this.session.requests.set(this.seq, this);
     const root = detail?.shares === undefined ? undefined : this.#rootOf(detail.shares);
-    if (this.spec.sharedLoss?.() !== undefined || (root === undefined && this.isReentry)) {
+    const loss = this.spec.sharedLoss?.(root === undefined ? token : undefined);
+    if (loss !== undefined || (root === undefined && this.isReentry)) {
       // The lock that this request was to share has ended meanwhile. If it had ended on the server, this is a new
       // grant, which its former holder must not get.
       this.#discard();
       this.#finish();
-      this.#fail(endedEarlyError(this.spec));
+      this.#fail(loss ?? endedEarlyError(this.spec));
       return;
     }
     const leaseMs = (root === undefined ? detail?.leaseMs : undefined) ?? this.spec.leaseMs;

@@ -35,8 +35,11 @@ export interface RequestSpec {
   readonly isInside: boolean;
   /** Set if an enclosing `withLock` of the caller already holds one of the requested names. */
   readonly ownHold: OwnHold | undefined;
-  /** Set if the request is meant to share a lock of its caller. Returns the loss of that lock, once it is lost. */
-  readonly sharedLoss?: (() => LockLost | undefined) | undefined;
+  /**
+   * Set if the request is meant to share a lock of its caller. Returns the loss of that lock, once it is known, or if
+   * the fencing token of a new grant proves it.
+   */
+  readonly sharedLoss?: ((grantedToken?: number) => LockLost | undefined) | undefined;
   /** Called when the request has been queued. */
   readonly onWaiting?: (() => void) | undefined;
 }

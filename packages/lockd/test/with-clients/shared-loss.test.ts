@@ -1,5 +1,6 @@
 import { type AcquireLockOptions, type HeldLock, type LockClient, LockLost } from '@lockd/client';
-import { type TestCluster, testCluster } from 'lockd/testing';
+import { TestCluster } from 'lockd/service';
+import { testCluster } from 'lockd/testing';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
 let cluster: TestCluster;
@@ -120,6 +121,49 @@ test('an abandoned tick records no nested job that may have stopped for its sign
   await cluster.advance('3s');
   expect(nested).toMatchObject({ reason: 'max-hold' });
   expect(await rival.once('mail', { key: 'k' }, nothing)).toMatchObject({ ran: true });
+});
+
+test.each<[string, (work: Body) => Promise<unknown>]>([
+  ['a', (work) => client.once('a', { ...REENTRANT, key: 'k' }, work)],
+  ['mail', (work) => client.once('mail', { key: 'k' }, () => client.withLock('a', REENTRANT, work))],
+])("a job on %j is not recorded if a tick's maxHold aborts the signal of its re-entry", async (name, job) => {
+  const untilAborted: Body = ({ signal }) => new Promise((resolve) => signal.addEventListener('abort', resolve));
+  OUTER.tick('a', { maxHold: '1s' }, () => job(untilAborted)).catch(nothing);
+  await cluster.advance('2s');
+  expect(await rival.once(name, { key: 'k' }, nothing)).toMatchObject({ ran: true });
+});
+
+test("an abandoned tick's re-entry still gets the loss after close(), whose rejection would not yield", async () => {
+  let nested: unknown;
+  OUTER.tick('a', { maxHold: '1s' }, async () => {
+    await cluster.sleep('2s');
+    await client.close();
+    nested = await client.withLock('a', REENTRANT, nothing).catch((error: unknown) => error);
+  }).catch(nothing);
+  await cluster.advance('3s');
+  expect(nested).toMatchObject({ reason: 'max-hold' });
+});
+
+test('a shared call rejects if its grant overtakes the notice of the loss after a reconnect', async () => {
+  const opened = await TestCluster.open();
+  const { internet, nodes, hostOf } = opened;
+  await cluster.close();
+  ({ cluster } = opened);
+  [client, rival] = [await cluster.connect({ onReleaseError() {} }), await cluster.connect()];
+  // A session asks for the state of its locks in rounds, the oldest first.
+  await Promise.all(Array.from({ length: 200 }, (_, number) => client.acquire(`older ${number}`)));
+  const body = vi.fn<() => void>();
+  const done = client.withLock('a', SHARED, async () => {
+    for (const node of nodes) internet.cut(node, hostOf(client));
+    await steal();
+    const inner = client.withLock('a', SHARED, body);
+    await cluster.sleep(10);
+    for (const node of nodes) internet.reset(hostOf(client), node);
+    internet.mendHost(hostOf(client));
+    await inner;
+  });
+  await expect(cluster.advanceUntil(done)).rejects.toMatchObject({ code: 'LOCKD_LOST', reason: 'unknown' });
+  expect(body).not.toHaveBeenCalled();
 });
 
 describe('a call that shares no lost lock still gets one', () => {
