@@ -3,7 +3,7 @@ import { isRetryable, type SqlDialect, StaleToken, sqlFence } from '@lockd/clien
 import withCallbacks from 'mysql2';
 import mysql from 'mysql2/promise';
 import pg from 'pg';
-import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test, vi } from 'vitest';
 import { type Database, openDatabase, rowsOf, SERVERS, type Session } from './databases.ts';
 import { recordWarnings } from './warnings.ts';
 
@@ -42,26 +42,33 @@ describe('the checkout from a pool of pg', () => {
       query: async (sql: string) =>
         /^(BEGIN|WITH)/.test(sql) ? { rows: [{ token: '7', txid: '1' }] } : Promise.reject(lost),
     });
-  type Checkout = (error: unknown, client?: unknown) => void;
+  const run = (pool: object) => sqlFence('postgresql').transaction(pool as never, lock, ignore);
 
-  test.each<[string, (done: Checkout) => unknown]>([
-    [
-      'the client emits an error at once',
-      (done) => {
-        const client = createClient();
-        done?.(undefined, client);
-        client.emit('error', new Error('terminating connection'));
-      },
-    ],
-    ['a wrapper ignores the callback', async () => createClient()],
-    ['an async wrapper passes the callback on', async (done) => void setImmediate(done, null, createClient())],
-    ['the callback gets an error', (done) => done(lost)],
-    ['a wrapper rejects', () => Promise.reject(lost)],
-  ])('if %s, a lost connection causes a rejection, and no warning', async (_, connect) => {
+  test('an error right after it causes a rejection, and many checkouts leave one listener', async () => {
+    function Client(): object {
+      const client = createClient();
+      const connect = (done: () => void) =>
+        setImmediate(() => {
+          done();
+          client.emit('error', new Error('terminating connection'));
+        });
+      return Object.assign(client, { connect, end: (done: () => void) => done() });
+    }
     const warnings = recordWarnings();
-    const pool = { totalCount: 0, connect } as never;
-    await expect(sqlFence('postgresql').transaction(pool, lock, ignore)).rejects.toBe(lost);
-    expect(warnings).toEqual([]);
+    const pool = new pg.Pool({ Client: Client as never });
+    await Promise.all(Array.from({ length: 30 }, () => expect(run(new Proxy(pool, {}))).rejects.toBe(lost)));
+    expect([warnings, pool.listenerCount('acquire')]).toEqual([[], 1]);
+    // An application that listens for notifications must still learn that its connection is lost.
+    expect((await pool.connect()).listenerCount('error')).toBe(0);
+  });
+
+  test.each<[string, () => Promise<unknown>]>([
+    ['resolves', async () => createClient()],
+    ['rejects', () => Promise.reject(lost)],
+  ])('it calls the promise form of a wrapper that has no events, and %s', async (_, implementation) => {
+    const connect = vi.fn<typeof implementation>(implementation);
+    await expect(run({ totalCount: 0, connect })).rejects.toBe(lost);
+    expect(connect.mock.calls).toEqual([[]]);
   });
 });
 
@@ -222,6 +229,18 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
       expect([await after(add(1)), await after('COMMIT AND CHAIN')]).toEqual([true, false]);
     });
 
+    test("the function gets the session that the pool's wrapper has prepared", async () => {
+      const wrapped = pool as unknown as { connect(callback?: unknown): Promise<pg.PoolClient> };
+      const connect = wrapped.connect.bind(pool);
+      vi.spyOn(wrapped, 'connect').mockImplementation(async (callback) => {
+        if (callback !== undefined) return connect(callback);
+        const client = await connect();
+        await client.query("SET app.tenant = 'b'");
+        return client;
+      });
+      expect(await run((db) => rowsOf(db.query('SHOW app.tenant')))).toEqual([{ 'app.tenant': 'b' }]);
+    });
+
     test('statements with a callback are checked and refused too', async () => {
       const send = (db: unknown, sql: string) => new Promise((done) => (db as pg.PoolClient).query(sql, done));
       await expect(run((db) => send(db, 'ROLLBACK AND CHAIN'))).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
@@ -259,12 +278,15 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     ['START TRANSACTION', [add(2), 'COMMIT']],
     ['START TRANSACTION READ WRITE', [add(2), add(3), 'COMMIT']],
     ['COMMIT AND CHAIN', [add(2), 'ANALYZE TABLE seats']],
+    ["DO ';'; /* again */ begin", [add(2), 'COMMIT']],
+    ['/*!40101 START TRANSACTION READ WRITE */', [add(2), 'COMMIT']],
+    ['START TRANSACTION READ WRITE; SELECT absent', [add(2), 'COMMIT']],
   ])('after %s, a former holder commits nothing with %j', async (first, later) => {
     const own = { name: `${first} ${later.join()}`, token: 1 };
     const errors: unknown[] = [];
     const result = fence.transaction(pool as mysql.Pool, own, async (db) => {
       await db.query(add(1));
-      await db.query(first);
+      await db.query(first).catch(({ code }) => expect(code).toBe('ER_BAD_FIELD_ERROR'));
       // While the first transaction is open, the next holder would wait.
       if (first !== 'SELECT 1') await fence.guard({ ...own, token: 2 }, other.query);
       for (const sql of later) await db.query(sql).catch(({ code }) => errors.push(code));
@@ -292,8 +314,34 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     expect(await sales()).toEqual([1]);
   });
 
+  test('a savepoint works in a database without the fence table', async () => {
+    const error = await run(async (db) => {
+      await db.query(add(1));
+      for (const sql of ['USE information_schema', 'SAVEPOINT a', 'DELETE FROM test.sales', 'ROLLBACK TO a'])
+        await db.query(sql);
+    }).catch(String);
+    await (pool as mysql.Pool).query('USE test');
+    expect([error, await sales()]).toEqual([undefined, [1]]);
+  });
+
+  test.each(['format', 'escape', 'escapeId', 'unprepare', 'ping'] as const)(
+    'after %s(), an error of the function does not cost the connection',
+    async (method) => {
+      const threadId = () =>
+        fence
+          .transaction(pool as mysql.Pool, lock, async (db) => {
+            await (db[method] as (text: string) => unknown)('a');
+            throw new Error(`thread ${db.threadId}`);
+          })
+          .catch(String);
+      const first = await threadId();
+      expect([first, await threadId()]).toEqual([expect.stringMatching(/thread \d/), first]);
+    },
+  );
+
   test.each([
     ['SELECT 1', undefined, [1, 2]],
+    ["PREPARE nothing FROM 'DO 0'; EXECUTE nothing", undefined, [1, 2]],
     ['START TRANSACTION', 'LOCKD_INVALID', [1]],
   ])('in a database without the fence table, a write after %s commits only if it is fenced', async (sql, code, ids) => {
     const result = await run(async (db) => {

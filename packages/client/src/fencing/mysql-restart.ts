@@ -1,0 +1,24 @@
+/**
+ * Finds the statements that can replace MySQL's open transaction with a writable one. Their result is like that of a
+ * DELETE without a match, so only the text identifies them. A needless match costs one guard.
+ */
+
+/** EXECUTE runs a text that is not visible here. So does CALL, but a guard after it would change FOUND_ROWS(). */
+const RESTART = /(?:^|;)\s*(?:BEGIN|START|COMMIT|EXECUTE|ROLLBACK(?!\s+(?:WORK\s+)?TO\b))\b/i;
+
+/** The server's version decides whether the content of such a comment runs, so a statement may begin at either end. */
+const EXECUTABLE_EDGE = /(\/\*M?!\d*|\*\/(?!\*))/;
+const COMMENT = /\/\*.*?(?:\*\/|$)|(?:#|--(?=\s))[^\n]*/;
+const IDENTIFIER = /`[^`]*`?/;
+/** A string, without and with the SQL mode NO_BACKSLASH_ESCAPES. The session may have either. */
+const STRINGS = [/(?<quote>['"]).*?(?:(?<!\\)(?:\\\\)*\k<quote>|$)/, /'[^']*'?|"[^"]*"?/];
+const NOT_CODE = STRINGS.map(
+  (string) => new RegExp([EXECUTABLE_EDGE, COMMENT, IDENTIFIER, string].map(({ source }) => source).join('|'), 'gs'),
+);
+
+/** `query` is the first argument of mysql2's `query`, `execute` or `prepare`. True if it has no text. */
+export function canRestart(query: unknown): boolean {
+  const sql = (query as { readonly sql?: unknown } | undefined)?.sql ?? query;
+  if (typeof sql !== 'string') return true;
+  return NOT_CODE.some((pattern) => RESTART.test(sql.replace(pattern, (_, edge) => (edge === undefined ? ' ' : ';'))));
+}

@@ -1,0 +1,116 @@
+/** Each statement is a round trip under the lock, so a change to these counts is a change to every user's latency. */
+import { EventEmitter } from 'node:events';
+import { type FencedLock, sqlFence } from '@lockd/client/fencing';
+import { describe, expect, test } from 'vitest';
+
+type Dialect = 'postgresql' | 'mysql';
+
+/** A connection that counts its statements. No statement of the application changes a row. */
+class Connection extends EventEmitter {
+  sent = 0;
+  readonly #dialect: Dialect;
+
+  constructor(dialect: Dialect) {
+    super();
+    this.#dialect = dialect;
+  }
+
+  async query(query: string | { readonly sql: string }): Promise<unknown> {
+    this.sent += 1;
+    const rows = [{ token: '7', txid: '1' }];
+    if (this.#dialect === 'postgresql') return { rows };
+    if (typeof query !== 'string' && query.sql.endsWith('FOR UPDATE')) return [rows, [{}]];
+    return [{ serverStatus: 1, affectedRows: 0, warningStatus: 0, info: '' }, undefined];
+  }
+
+  execute(query: string): Promise<unknown> {
+    return this.query(query);
+  }
+
+  async prepare(query: string | { readonly sql: string }): Promise<{ execute(values: string[]): Promise<unknown> }> {
+    return { execute: () => this.query(query) };
+  }
+
+  release(): void {}
+}
+
+async function statementsOf(dialect: Dialect, lock: FencedLock, fn: (db: Connection) => unknown): Promise<number> {
+  const connection = new Connection(dialect);
+  const borrow = async (): Promise<Connection> => connection;
+  await sqlFence(dialect).transaction({ totalCount: 0, connect: borrow, getConnection: borrow }, lock, fn);
+  return connection.sent;
+}
+
+test.each<[Dialect, string, number[]]>([
+  ['postgresql', '', [3, 3, 3]],
+  ['postgresql', 'shop:', [3, 3, 3]],
+  ['mysql', '', [8, 26, 206]],
+  ['mysql', 'shop:', [10, 46, 406]],
+])(
+  'in %s, with the prefix %j, a transaction adds %j statements for 1, 10 and 100 names',
+  async (dialect, prefix, all) => {
+    const added = [1, 10, 100].map(async (length) => {
+      const names = Array.from({ length }, (_, index) => `seat:${index}`);
+      const sent = await statementsOf(dialect, { name: 'seat:0', names, prefix, token: 7 }, async (db) => {
+        for (const name of names) await db.query(`DELETE FROM seats WHERE name = '${name}'`);
+      });
+      return sent - length;
+    });
+    expect(await Promise.all(added)).toEqual(all);
+  },
+);
+
+describe('in every form of a call to mysql2', () => {
+  const FORMS: readonly ((db: Connection, sql: string) => Promise<unknown>)[] = [
+    (db, sql) => db.query(sql),
+    (db, sql) => db.query({ sql }),
+    (db, sql) => db.execute(sql),
+    async (db, sql) => (await db.prepare(sql)).execute([]),
+    async (db, sql) => (await db.prepare({ sql })).execute(['BEGIN']),
+  ];
+  const countsAfter = async (sql: string): Promise<Set<number>> => {
+    const counts = FORMS.map((send) =>
+      statementsOf('mysql', { name: 'seat', token: 7 }, async (db) => {
+        await send(db, sql);
+        await db.query('DO 1');
+        await db.query('DO 2');
+      }),
+    );
+    return new Set(await Promise.all(counts));
+  };
+
+  test.each([
+    'begin',
+    '\n\tSTART TRANSACTION',
+    'COMMIT',
+    'ROLLBACK WORK AND CHAIN',
+    'ROLLBACK /* TO a */',
+    'EXECUTE prepared',
+    "/* it's\n */ -- it's\n# it's\nBEGIN",
+    '/*!40101 BEGIN */',
+    '/*M!100100 BEGIN */',
+    '/*!99999 DO 1 */ BEGIN',
+    'ROLLBACK TO a;BEGIN',
+    'DO 1--1; BEGIN',
+    "DO 2*/* it's */3; BEGIN",
+    "DO '#', \"/*\", `'`, ''; BEGIN",
+    String.raw`DO '\'', '\\'; BEGIN`,
+    String.raw`DO 'C:\'; BEGIN`,
+  ])('the guard repeats once after %j', async (sql) => {
+    expect(await countsAfter(sql)).toEqual(new Set([14]));
+  });
+
+  test.each([
+    'SET @begin = 1',
+    'SAVEPOINT start',
+    'ROLLBACK TO a',
+    'rollback /* only */ work\nto savepoint a',
+    'CALL commit_order()',
+    'USE other',
+    'DELETE FROM shifts WHERE\nstart < now();',
+    "DELETE FROM notes WHERE `a;begin` IN ('it''s; begin', \"; commit\")",
+    '/* ; BEGIN */ DO 1 -- ; BEGIN',
+  ])('the guard does not repeat after %j', async (sql) => {
+    expect(await countsAfter(sql)).toEqual(new Set([11]));
+  });
+});
