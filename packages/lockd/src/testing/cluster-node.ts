@@ -20,6 +20,8 @@ export interface ClusterParts {
   readonly autopilot?: boolean;
   /** Whether the nodes record the lock history, in memory. */
   readonly hasHistory?: boolean;
+  /** The time of a sync. Default 0. */
+  readonly syncUs?: number;
   /** The nodes' wall clock. Default: the virtual time. */
   readonly wallMs?: () => number;
 }
@@ -40,7 +42,7 @@ export class ClusterNode {
     this.#name = name;
     this.#parts = parts;
     this.#chance = Chance.of(parts.seed, name);
-    this.disk = newDisk(parts.time, this.#chance.split('disk'), () => 0);
+    this.disk = newDisk(parts.time, this.#chance.split('disk'), () => parts.syncUs ?? 0);
   }
 
   get isAlive(): boolean {

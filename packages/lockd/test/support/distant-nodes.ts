@@ -1,11 +1,11 @@
-import { connect, type LockClient } from '@lockd/client';
+import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import { PROTOCOL_VERSION, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { Chance, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
 import type { NodeService } from '../../src/node/node-service.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { createLogger } from '../../src/support/log.ts';
 import { ClusterNode } from '../../src/testing/cluster-node.ts';
-import { Internet } from '../../src/testing/internet.ts';
+import { Internet, type Party } from '../../src/testing/internet.ts';
 import { ClientClock, clientRandom, simulatedTransport } from '../../src/testing/sdk-parts.ts';
 import { clientUrlOf } from '../../src/testing/simulated-node.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
@@ -15,6 +15,11 @@ const NAMES = ['n1', 'n2', 'n3'] as const;
 const SETTLED_MS = 10_000;
 const TIMEOUT_MS = 60_000;
 
+interface Setup {
+  readonly names?: readonly string[];
+  readonly syncUs?: number;
+}
+
 interface RunningNode {
   readonly service: NodeService;
   readonly disk: SimulatedDisk;
@@ -23,28 +28,28 @@ interface RunningNode {
 }
 
 /**
- * Three nodes and their clients on a simulated network with a fixed one-way latency, called a hop. Apart from timers,
- * nothing else takes time, so an operation's duration in hops is its number of sequential messages.
+ * Nodes, by default three, and their clients on a simulated network with a fixed one-way latency, called a hop. Apart
+ * from timers and `syncUs`, nothing else takes time, so a duration in hops is a number of sequential messages.
  */
 export class DistantNodes {
   readonly #hopMs: number;
   readonly #seed: number;
+  readonly #setup: Required<Setup>;
   readonly #time: VirtualTime = new VirtualTime();
   readonly #internet: Internet;
   readonly #nodes = new Map<string, { readonly node: ClusterNode; readonly lines: string[] }>();
   #clients = 0;
 
-  private constructor(hopMs: number, seed: number) {
+  private constructor(hopMs: number, seed: number, setup: Setup) {
     this.#hopMs = hopMs;
     this.#seed = seed;
-    const hopUs = 1000 * hopMs;
-    const shape = { minDelayUs: hopUs, maxDelayUs: hopUs, retransmitPerMille: 0, extraDelayUs: 0 };
-    this.#internet = new Internet(this.#time, Chance.of(seed, 'internet'), shape, { add: () => {} });
+    this.#setup = { names: NAMES, syncUs: 0, ...setup };
+    this.#internet = this.#network(Math.round(1000 * hopMs));
   }
 
-  static async start(hopMs: number, seed = 1): Promise<DistantNodes> {
-    const nodes = new DistantNodes(hopMs, seed);
-    for (const name of NAMES) nodes.#start(name);
+  static async start(hopMs: number, seed = 1, setup: Setup = {}): Promise<DistantNodes> {
+    const nodes = new DistantNodes(hopMs, seed, setup);
+    for (const name of nodes.#setup.names) nodes.#start(name);
     await nodes.pass(SETTLED_MS);
     return nodes;
   }
@@ -54,21 +59,28 @@ export class DistantNodes {
     return [...this.#nodes].find(([, { node }]) => node.isServing)?.[0];
   }
 
+  get nowUs(): number {
+    return this.#time.nowUs;
+  }
+
   /** Connects a client. `unreachable` is a node to which it cannot connect. */
-  connect(unreachable?: string): Promise<LockClient> {
-    this.#clients += 1;
-    const host = `client ${this.#clients}`;
-    const process = new SimulatedProcess(host, this.#time, { originMs: 0, ratePpm: 0 });
-    const party = { host, process, usesPromises: true };
-    if (unreachable !== undefined) this.#internet.refuse(host, unreachable);
-    return this.result(
-      connect({
-        endpoints: NAMES.map(clientUrlOf),
-        transport: simulatedTransport(this.#internet, party, [SUBPROTOCOL_MSGPACK]),
-        clock: new ClientClock(this.#time, process),
-        random: clientRandom(Chance.of(this.#seed, host)),
-      }),
-    );
+  connect(unreachable?: string, options: ConnectOptions = {}): Promise<LockClient> {
+    const party = this.#newParty();
+    if (unreachable !== undefined) this.#internet.refuse(party.host, unreachable);
+    return this.#connect(party, { endpoints: this.#setup.names.map(clientUrlOf), ...options }, () => this.#internet);
+  }
+
+  /** Connects a client that reaches this node without a delay, like that of an embedded member. */
+  connectWithin(name: string, options: ConnectOptions = {}): Promise<LockClient> {
+    const party = this.#newParty();
+    const loopback = this.#network(0);
+    const own = clientUrlOf(name);
+    loopback.listen(own, {
+      ...party,
+      choose: () => SUBPROTOCOL_MSGPACK,
+      onSocket: (socket) => this.node(name).service.acceptClient(socket, socket.protocol),
+    });
+    return this.#connect(party, { endpoints: [own], ...options }, (url) => (url === own ? loopback : this.#internet));
   }
 
   /** Sends an admin operation to a node, and resolves to the response. */
@@ -142,6 +154,30 @@ export class DistantNodes {
     return { service: node.service, disk: node.disk, lines };
   }
 
+  #network(hopUs: number): Internet {
+    const shape = { minDelayUs: hopUs, maxDelayUs: hopUs, retransmitPerMille: 0, extraDelayUs: 0 };
+    return new Internet(this.#time, Chance.of(this.#seed, 'internet'), shape, { add: () => {} });
+  }
+
+  #newParty(): Party {
+    this.#clients += 1;
+    const host = `client ${this.#clients}`;
+    return { host, process: new SimulatedProcess(host, this.#time, { originMs: 0, ratePpm: 0 }), usesPromises: true };
+  }
+
+  #connect(party: Party, options: ConnectOptions, routeTo: (url: string) => Internet): Promise<LockClient> {
+    return this.result(
+      connect({
+        ...options,
+        transport: {
+          open: (url, handler) => simulatedTransport(routeTo(url), party, [SUBPROTOCOL_MSGPACK]).open(url, handler),
+        },
+        clock: new ClientClock(this.#time, party.process),
+        random: clientRandom(Chance.of(this.#seed, party.host)),
+      }),
+    );
+  }
+
   #start(name: string): void {
     const lines: string[] = [];
     const clock = { ...realClock, wallMs: () => this.#time.nowUs / 1000 };
@@ -150,7 +186,7 @@ export class DistantNodes {
       time: this.#time,
       internet: this.#internet,
       seed: this.#seed,
-      names: NAMES,
+      ...this.#setup,
       clusterLevel: undefined,
     };
     const node = new ClusterNode(name, parts, log);
