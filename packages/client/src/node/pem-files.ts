@@ -23,6 +23,7 @@ export interface PemContent {
 
 const CERTIFICATE =
   /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----(?:(?!-----(?:BEGIN|END)).)*(?:-----END [A-Z\d ]+-----)?/gs;
+const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]+-----|$)/s;
 
 /** Normalizes the content of a PEM file, which may have been edited or concatenated by hand. */
 export function readPem(content: string | Buffer): PemContent {
@@ -52,8 +53,10 @@ export function pemProblem(files: PemParts<string>, pem: PemParts<string | Buffe
   }
   if (pem.cert === undefined || pem.key === undefined) return undefined;
   try {
+    // Deno's `createPrivateKey` fails if the file has other blocks, such as EC parameters or a certificate.
+    const key = PRIVATE_KEY.exec(String(pem.key))?.[0] ?? pem.key;
     // A secure context would accept an empty key, and one of another algorithm than the certificate's.
-    if (!new X509Certificate(pem.cert).checkPrivateKey(createPrivateKey({ key: pem.key, passphrase: '' }))) {
+    if (!new X509Certificate(pem.cert).checkPrivateKey(createPrivateKey({ key, passphrase: '' }))) {
       const text = `${files.key} is not the key of the first certificate in ${files.cert}: put the matching certificate first`;
       return { part: 'key', text };
     }
@@ -67,7 +70,7 @@ export function pemProblem(files: PemParts<string>, pem: PemParts<string | Buffe
 function keyProblem({ cert, key }: PemParts<string>, content: string, message: string): string {
   if (/^-----BEGIN ENCRYPTED|^Proc-Type:.*ENCRYPTED/m.test(content))
     return `${key} is protected by a password, which is not supported: decrypt the key with openssl pkey`;
-  return /-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(content)
+  return PRIVATE_KEY.test(content)
     ? `${key} does not work with ${cert}: ${message}`
     : `${key} contains no PEM private key (-----BEGIN PRIVATE KEY-----)`;
 }

@@ -1,8 +1,8 @@
 // Exercises embed() and the shared secret on the runtime that executes this file, in a project that has installed lockd.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import process from 'node:process';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -21,6 +21,7 @@ if (process.env.IS_HOST === undefined) {
   process.exitCode = 4;
   await checkTakeover();
   await checkSecret();
+  await checkKeyFiles();
   await checkCluster();
   process.exitCode = 0;
 } else {
@@ -77,6 +78,24 @@ async function checkSecret() {
   assert.equal(await statusWithoutCertificate(port + 1, '/'), 403);
   await assert.rejects(statusWithoutCertificate(port + 3, '/'));
   await Promise.all(nodes.map((node) => node.stop()));
+}
+
+/** Checks that a node accepts a key file in which other PEM blocks precede the key. */
+async function checkKeyFiles() {
+  const [cert, key] = [`${dataDir}/cert.pem`, `${dataDir}/key.pem`];
+  execFileSync('openssl', ['ecparam', '-genkey', '-name', 'prime256v1', '-out', key]);
+  execFileSync('openssl', ['req', '-new', '-x509', '-key', key, '-subj', '/CN=node', '-out', cert]);
+  writeFileSync(key, `Bag Attributes\n${readFileSync(cert, 'utf8')}${readFileSync(key, 'utf8')}`);
+  const node = await createNode({
+    name: 'n1',
+    dataDir: `${dataDir}/key-files`,
+    listenClient: { host: '127.0.0.1', port: port + 1 },
+    listenPeer: { host: '127.0.0.1', port: port + 3 },
+    initialCluster: new Map([['n1', `127.0.0.1:${port + 3}`]]),
+    clientTls: { cert, key },
+  });
+  assert.equal(await statusWithoutCertificate(port + 1, '/livez'), 200);
+  await node.stop();
 }
 
 /**
