@@ -35,6 +35,16 @@ function promtool(...args: string[]): string {
   return status === 0 ? 'ok' : stdout + stderr;
 }
 
+/** Grafana's variable is empty if no series has the label. */
+function dashboardQueries(namespace: string): string[] {
+  const { panels } = JSON.parse(readFileSync(DASHBOARD, 'utf8')) as Dashboard;
+  return panels
+    .flatMap(({ targets = [] }) => targets)
+    .map(({ expr }) =>
+      expr.replaceAll('$job', 'lockd').replaceAll('$namespace', namespace).replaceAll('$__rate_interval', '1m'),
+    );
+}
+
 /** Starts Prometheus with the shipped rules. Returns a function that calls its HTTP API. */
 async function startPrometheus(folder: string, jobs: object[]): Promise<<Data>(path: string) => Promise<Data>> {
   const configuration = { global: { scrape_interval: '1s' }, rule_files: [RULES], scrape_configs: jobs };
@@ -69,6 +79,28 @@ describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
     expect(new Set(groupings.map((grouping) => grouping.slice(4).split(', ', 2).join()))).toEqual(
       new Set(['job,namespace']),
     );
+  });
+
+  test.each([
+    ['production', 0],
+    ['staging', 1],
+    ['', 2],
+  ])('for the namespace %j, the dashboard selects only its series, and shows %i leaders', (namespace, value) => {
+    const folder = mkdtempSync(join(tmpdir(), 'lockd-prometheus-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const queries = dashboardQueries(namespace);
+    const input = [
+      'up{job="lockd", namespace="production"}',
+      'lockd_raft_is_leader{job="lockd", namespace="staging"}',
+      'lockd_raft_is_leader{job="lockd", instance="a"}',
+      'lockd_raft_is_leader{job="lockd", instance="b"}',
+    ].map((series) => ({ series, values: '1' }));
+    const leaders = { expr: queries[0], exp_samples: [{ labels: '{}', value }] };
+    const tests = [{ interval: '15s', input_series: input, promql_expr_test: [leaders] }];
+    writeFileSync(join(folder, 'test.yaml'), JSON.stringify({ tests }));
+    expect(promtool('test', 'rules', join(folder, 'test.yaml'))).toBe('ok');
+    const selectors = queries.join().match(/\b(lockd_\w+|up)\b(\{.*?\})?/g);
+    expect(selectors?.filter((selector) => !selector.includes(`namespace="${namespace}"`))).toEqual([]);
   });
 
   test('healthy schedules raise no alert, and a failing, a hung and a dead one raise theirs across a failover', async () => {
@@ -170,10 +202,7 @@ describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
       // Skip this alert: only instances in Kubernetes export the metric that it uses.
       .filter(({ name }) => name !== 'LockdClusterCreated')
       .map(({ query }) => query.replace(/^(.*) (==|<|>) /, '$1 $2 bool ').replace(/ > (?=\S+ and )/g, ' > bool '));
-    const { panels } = JSON.parse(readFileSync(DASHBOARD, 'utf8')) as Dashboard;
-    const queries = panels
-      .flatMap(({ targets = [] }) => targets)
-      .map(({ expr }) => expr.replaceAll('$job', 'lockd').replaceAll('$__rate_interval', '1m'));
+    const queries = dashboardQueries('');
     expect(Math.min(conditions.length, queries.length)).toBeGreaterThan(15);
 
     const hasData = async (query: string): Promise<boolean> => {
