@@ -267,6 +267,22 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
     }
   });
 
+  test('after the kill that lockd cluster suggests, it names the new leader, and its dashboards work', async () => {
+    const cluster = new LockdProcess((await clusterFlags('tour', '-o', 'text')).args);
+    onTestFinished(async () => void (await cluster.stop()));
+    const printed = (pattern: RegExp) => until(String(pattern), () => pattern.exec(cluster.stdout) ?? undefined);
+    const [, leader, first, suggested] = await printed(/pid (\d+) +\(leader\).*Dashboard: (\S+).*kill -9 (\d+)\n/s);
+    expect(suggested).toBe(leader);
+    process.kill(Number(leader), 'SIGKILL');
+    const [, next, second] = await printed(/is the new leader \(pid (\d+)\).*\nDashboard: (\S+)\n/);
+    expect((await fetch(String(first))).status).toBe(200);
+    process.kill(Number(next), 'SIGKILL');
+    await printed(/With 2 of 3 voters down, there is no quorum/);
+    expect((await fetch(String(second))).status).toBe(200);
+    cluster.child.kill('SIGINT');
+    expect(await cluster.ended()).toBe(0);
+  });
+
   test('lockd cluster passes --require on to its nodes but not the preloads of NODE_OPTIONS, while lockd run passes NODE_OPTIONS on', async () => {
     const { args, clientPort } = await clusterFlags('preloads', '--nodes', '1');
     const preload = join(directory, 'preload.cjs');

@@ -12,7 +12,7 @@ import { ownCredentials } from '../../gateway/credentials.ts';
 import { makeDataDirectory } from '../../storage/data-directory.ts';
 import { pause, realClock } from '../../support/clock.ts';
 import { LOCKD } from '../../support/executable.ts';
-import { askNode } from '../../support/node-connection.ts';
+import { askNode, type NodeAnswer } from '../../support/node-connection.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { CommandFailure, EXIT, INTERRUPTIONS } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
@@ -20,6 +20,7 @@ import { type Settings, tokenSettings, usage } from '../common/settings.ts';
 
 const HOST = '127.0.0.1';
 const READY_TIMEOUT_MS = 60_000;
+const POLL_MS = 100;
 const KILL_AFTER_MS = 15_000;
 const MIN_BACKOFF_MS = 200;
 const MAX_BACKOFF_MS = 10_000;
@@ -58,6 +59,10 @@ class ClusterRun {
   readonly #dataDir: string;
   #isStopping = false;
   #isAnnounced = false;
+  /** The leader that was printed last. Undefined once it has exited, or the quorum is lost. */
+  #leader: string | undefined;
+  /** The number of calls of `#reportLeader`. Each ends the earlier ones, whose answers are outdated. */
+  #reports = 0;
   #failure: CommandFailure | undefined;
   readonly #events = new EventEmitter<{ end: [] }>();
 
@@ -159,6 +164,7 @@ class ClusterRun {
             { event: 'node-started', name: node.name, pid: child.pid },
             `${node.name} has restarted (pid ${child.pid}).`,
           );
+        if (this.#leader === undefined) void this.#reportLeader();
       });
     }
     child.on('error', (error) => {
@@ -199,6 +205,8 @@ class ClusterRun {
         });
       }
     }
+    if (this.#leader === node.name) this.#leader = undefined;
+    void this.#reportLeader();
     this.#endIfDone();
   }
 
@@ -238,6 +246,7 @@ class ClusterRun {
     }
     if (leader === undefined || this.#isStopping) return;
     this.#isAnnounced = true;
+    this.#leader = leader;
     const nodes = this.#nodes.map((node) => ({
       name: node.name,
       pid: node.child?.pid ?? null,
@@ -250,14 +259,63 @@ class ClusterRun {
 
   async #servingLeader(): Promise<string | undefined> {
     if (!this.#nodes.every((node) => node.isReady)) return undefined;
-    const access = { credentials: this.#credentials(), tls: undefined };
-    const answers = await Promise.all(this.#nodes.map((node) => askNode(clientUrl(node), access, 1000, realClock)));
-    for (const answer of answers) {
-      if (!answer.isReachable) continue;
+    for (const answer of await this.#askNodes()) {
       this.#checkMembers(answer.status, answer.welcome.isLeader);
       if (answer.welcome.isLeader) return answer.welcome.node;
     }
     return undefined;
+  }
+
+  async #askNodes(): Promise<Extract<NodeAnswer, { isReachable: true }>[]> {
+    const access = { credentials: this.#credentials(), tls: undefined };
+    const answers = await Promise.all(this.#running.map((node) => askNode(clientUrl(node), access, 1000, realClock)));
+    return answers.filter((answer) => answer.isReachable);
+  }
+
+  get #running(): ClusterNode[] {
+    return this.#nodes.filter((node) => node.isReady);
+  }
+
+  /** Prints which node leads after an exit or a restart, or why none does. */
+  async #reportLeader(): Promise<void> {
+    if (this.#isJson || !this.#isAnnounced) return;
+    const report = ++this.#reports;
+    const isCurrent = (): boolean => report === this.#reports && !this.#isStopping && this.#running.length > 0;
+    const deadlineMs = realClock.nowMs() + READY_TIMEOUT_MS;
+    while (realClock.nowMs() < deadlineMs) {
+      await pause(POLL_MS);
+      const answers = isCurrent() ? await this.#askNodes() : [];
+      if (!isCurrent()) return;
+      const leading = answers.find(({ welcome }) => welcome.isLeader);
+      // A leader notices only after an election timeout that it has lost its quorum.
+      const voters = (leading ?? answers[0])?.status.members.filter(({ role }) => role === 'voter') ?? [];
+      const down = this.#nodes.filter((node) => !node.isReady && voters.some(({ name }) => name === node.name));
+      if (down.length > 0 && 2 * down.length >= voters.length) return this.#printNoQuorum(down.length, voters.length);
+      if (leading !== undefined) return this.#printLeader(leading.welcome.node);
+    }
+    print(`None of these nodes has reported that it is the leader within ${READY_TIMEOUT_MS / 1000} s.`);
+  }
+
+  #printLeader(leader: string): void {
+    const news = leader === this.#leader ? 'is still the leader' : 'is the new leader';
+    this.#leader = leader;
+    print('', `${leader} ${news} (pid ${this.#pidOf(leader)}), and grants locks.`, this.#dashboard(leader), '');
+  }
+
+  #printNoQuorum(down: number, voters: number): void {
+    this.#leader = undefined;
+    const advice = this.#restarts ? '' : ' Press Ctrl-C, and start the cluster again.';
+    print('', `With ${down} of ${voters} voters down, there is no quorum, and no lock is granted.${advice}`, '');
+  }
+
+  #pidOf(name: string): number | undefined {
+    return this.#nodes.find((node) => node.name === name)?.child?.pid;
+  }
+
+  /** A follower's dashboard keeps working when the leader is killed. */
+  #dashboard(leader: string): string {
+    const node = this.#running.find(({ name }) => name !== leader) ?? this.#running[0];
+    return `Dashboard: http://${HOST}:${node?.clientPort}`;
   }
 
   /** Checks that the stored cluster's members match the nodes being started, because --nodes may have changed. */
@@ -283,7 +341,6 @@ class ClusterRun {
     const [first] = this.#nodes;
     const isDefault = first?.clientPort === DEFAULTS.clientPort && this.#nodes.length === 3;
     const endpoints = this.#nodes.map(clientUrl).join(',');
-    const command = howThisWasStarted();
     const hasToken = this.#credentials() !== undefined;
     const flag = isDefault ? '' : ` --endpoints ${endpoints}`;
     const lines = this.#nodes.map(
@@ -293,17 +350,10 @@ class ClusterRun {
       `lockd: ${this.#nodes.length} nodes are running, and ${leader} is the leader.`,
       ...lines,
       '',
-      `Try, in another terminal${hasToken ? ', with the auth token in LOCKD_CREDENTIALS' : ''}:`,
-      `  ${command} status${flag}`,
-      // `lockd run` is not available on Windows.
-      ...(process.platform === 'win32'
-        ? []
-        : [
-            `  ${command} run${flag} nightly -- sh -c 'echo "I hold $LOCKD_NAME, fencing token $LOCKD_TOKEN"; sleep 10'`,
-            `  ${command} run${flag} -n nightly -- echo "runs only if the lock is free"`,
-          ]),
+      this.#dashboard(leader),
       '',
-      `Dashboard: http://${HOST}:${first?.clientPort}`,
+      ...(hasToken ? ['The following commands need the auth token in LOCKD_CREDENTIALS.', ''] : []),
+      ...tour(howThisWasStarted(), flag, this.#nodes.length < 3 ? undefined : this.#pidOf(leader)),
       '',
       `Data is in ${this.#dataDir}. Press Ctrl-C to stop all nodes.`,
     ];
@@ -313,6 +363,26 @@ class ClusterRun {
     if (this.#isJson) printJson(event);
     else print(...lines);
   }
+}
+
+/** Returns the commands to try. `leaderPid` is undefined if the cluster would not survive a kill. */
+function tour(command: string, flag: string, leaderPid: number | undefined): readonly string[] {
+  const status = `  ${command} status${flag}`;
+  // `lockd run` is not available on Windows.
+  if (process.platform === 'win32')
+    return leaderPid === undefined
+      ? ['Try, in another terminal:', status]
+      : ['Kill the leader, in another terminal:', `  taskkill /f /pid ${leaderPid}`, status];
+  return [
+    'Hold a lock, in a second terminal:',
+    `  ${command} run${flag} nightly -- sh -c 'while echo "I hold $LOCKD_NAME, fencing token $LOCKD_TOKEN"; do sleep 1; done'`,
+    '',
+    ...(leaderPid === undefined
+      ? ['See its holder, in a third terminal:']
+      : ['Kill the leader, in a third terminal. The lock keeps its holder:', `  kill -9 ${leaderPid}`]),
+    `  ${command} inspect${flag} nightly`,
+    status,
+  ];
 }
 
 function clientUrl(node: ClusterNode): string {
