@@ -10,6 +10,7 @@ import { type CostOptions, runCost } from './scenarios/cost.ts';
 import { type CrashOptions, runCrash } from './scenarios/crash.ts';
 import { runCrashMachines } from './scenarios/crash-machines.ts';
 import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
+import { runFailover } from './scenarios/failover.ts';
 import { type FleetOptions, type LearnersOptions, runFleet, runLearners } from './scenarios/fleet.ts';
 import { runHeldLocks } from './scenarios/held-locks.ts';
 import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
@@ -18,6 +19,7 @@ import { type NetworkLatencyOptions, runNetworkLatency } from './scenarios/netwo
 import { runSchedules, type SchedulesOptions } from './scenarios/schedules.ts';
 import { runStability, type StabilityOptions } from './scenarios/stability.ts';
 import { runWithLock } from './scenarios/with-lock.ts';
+import { runWithLockInCloud } from './scenarios/with-lock-cloud.ts';
 import { distantLockdSystem } from './systems/distant-lockd.ts';
 import { etcdSystem } from './systems/etcd-system.ts';
 import { instancesSystem } from './systems/instances-system.ts';
@@ -39,6 +41,13 @@ interface TimingOptions {
 
 interface RoundsOptions extends CommonOptions, Omit<TimingOptions, 'nodes'> {
   readonly workers: readonly number[];
+}
+
+interface WithLockFlags extends RoundsOptions {
+  readonly quietSeconds: number;
+  readonly only?: readonly string[];
+  readonly roundTrip?: number;
+  readonly sync?: number;
 }
 
 interface LoadOptions extends CommonOptions, TimingOptions {
@@ -213,15 +222,32 @@ withLoad(program.command('w3'), '16')
   .description('kill -9 of the leader: longest time without any grant')
   .action((options: LoadOptions) => runWorkloads(options, 'Leader failover', ['w3']));
 
+withCommon(program.command('failover'))
+  .description("the pause in three embedded instances' own calls, after the leader is killed or goes silent")
+  .option('--faults <n>', 'how often the leader is killed, and how often it goes silent', wholeNumber, 9)
+  .option('--warm-up <s>', 'load before each fault', positiveNumber, 5)
+  .action(async (options: CommonOptions & { faults: number; warmUp: number }) => {
+    await runReport(options, (context) => runFailover(context, { ...options, warmUpMs: options.warmUp * 1000 }));
+  });
+
 withRounds(program.command('with-lock'), '1,16,256')
   .description(
     'withLock beside redlock.using: standalone, embedded, with the release in the background, and when quiet',
   )
   .option('--quiet-seconds <s>', 'measured time of each call at 20 calls a second; 0 skips this', count, 3)
   .option('--only <list>', 'calls whose name contains one of these texts', (text: string) => text.split(','))
-  .action(async (options: RoundsOptions & { quietSeconds: number; only?: readonly string[] }) => {
+  .option(
+    '--round-trip <ms>',
+    'with --sync: measure only quiet calls, with this delay between machines',
+    positiveNumber,
+  )
+  .option('--sync <ms>', 'with --round-trip: the least time of a sync. Needs Linux and a C compiler', positiveNumber)
+  .action(async ({ roundTrip: roundTripMs, sync: syncMs, ...options }: WithLockFlags) => {
     const chosen = { ...options, ...timingOf(options), quietMs: options.quietSeconds * 1000 };
-    await runReport(options, (context) => runWithLock(context, chosen));
+    if ((roundTripMs ?? syncMs) === undefined) return runReport(options, (context) => runWithLock(context, chosen));
+    if (roundTripMs === undefined || syncMs === undefined || chosen.quietMs === 0)
+      return program.error('--round-trip and --sync need each other, and --quiet-seconds above 0');
+    return runReport(options, (context) => runWithLockInCloud(context, { ...chosen, roundTripMs, syncMs }));
   });
 
 withCommon(program.command('contention'))

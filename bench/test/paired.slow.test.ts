@@ -2,10 +2,12 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createScratch } from '../src/processes/scratch.ts';
 import { runAgainst } from '../src/scenarios/against.ts';
+import { runFailover } from '../src/scenarios/failover.ts';
 import { countErrors } from '../src/scenarios/measure.ts';
 import type { Row } from '../src/scenarios/paired.ts';
 import type { W3Cell } from '../src/scenarios/w3-leader-kill.ts';
 import { runWithLock } from '../src/scenarios/with-lock.ts';
+import { runWithLockInCloud } from '../src/scenarios/with-lock-cloud.ts';
 
 /**
  * Settings for a short run. Each measurement must complete at least one acquire and release, so `measureMs` must
@@ -50,6 +52,21 @@ test('the with-lock benchmark acquires and releases locks without errors on stan
     "withLock, embed() with 'this-machine'",
   ]);
   expect(working({ rows: fresh })).toEqual(['withLock']);
+}, 600_000);
+
+test.runIf(process.platform === 'linux')(
+  "the with-lock benchmark has no errors with a cloud's delays",
+  async () => {
+    const options = { ...BRIEF, quietMs: BRIEF.measureMs, roundTripMs: 1, syncMs: 2, only: ['withLock'] };
+    expect(working((await runWithLockInCloud(contextOfTest(), options)).data)).toHaveLength(4);
+  },
+  600_000,
+);
+
+test('in the failover benchmark, no call fails after the leader is killed or goes silent', async () => {
+  const { data } = await runFailover(contextOfTest(), { faults: 1, warmUpMs: 50 });
+  const row = { gapsMs: [expect.any(Number)], errors: 0 };
+  expect(data).toMatchObject({ rows: [row, row] });
 }, 600_000);
 
 test('the benchmark option --against measures throughput, quiet calls and failover in both builds', async () => {

@@ -34,7 +34,10 @@ export interface DriverSpec {
   /** The options of ioredis. By default, auto-pipelining is on, which is faster under load. */
   readonly redisOptions?: { readonly enableAutoPipelining?: boolean };
   readonly clientOptions?: Pick<ClientOptions, 'awaitRelease' | 'secret'>;
-  readonly embedOptions?: Pick<EmbedOptions, 'port' | 'secret' | 'dataDir' | 'onCrash'>;
+  readonly embedOptions?: Pick<
+    EmbedOptions,
+    'host' | 'port' | 'advertise' | 'secret' | 'dataDir' | 'onCrash' | 'awaitRelease'
+  >;
 }
 
 /** How many connections the workers share, and how they use locks. */
@@ -63,7 +66,7 @@ export interface LockDriver<Handle = unknown> {
 
 /**
  * A driver whose `run` acquires a lock, runs `body` (empty by default) and releases the lock. Of the workloads, only
- * `cycles` supports such drivers.
+ * `cycles` and `watch-gaps` support such drivers.
  */
 export interface SectionDriver {
   run(worker: number, name: string, body?: () => Promise<void>): Promise<void>;

@@ -1,4 +1,4 @@
-import type { LockDriver } from '../drivers/driver.ts';
+import type { LockDriver, SectionDriver } from '../drivers/driver.ts';
 import { pause } from '../processes/children.ts';
 import { ErrorCounts } from './errors.ts';
 import type { GapReport, Workload } from './workload.ts';
@@ -7,7 +7,7 @@ import type { GapReport, Workload } from './workload.ts';
  * Acquires and releases locks continuously while faults are injected, and measures the longest time without a grant.
  */
 export class GapMonitor {
-  readonly #driver: LockDriver;
+  readonly #driver: LockDriver | SectionDriver;
   readonly #workload: Extract<Workload, { type: 'watch-gaps' }>;
   readonly #workers: Promise<void>[];
   #over = false;
@@ -16,7 +16,7 @@ export class GapMonitor {
   #lastGrantAt: number = performance.now();
   #errors = new ErrorCounts();
 
-  constructor(driver: LockDriver, workload: Extract<Workload, { type: 'watch-gaps' }>) {
+  constructor(driver: LockDriver | SectionDriver, workload: Extract<Workload, { type: 'watch-gaps' }>) {
     this.#driver = driver;
     this.#workload = workload;
     this.#workers = Array.from({ length: workload.workers }, (_, worker) => this.#work(worker));
@@ -61,9 +61,7 @@ export class GapMonitor {
       };
       const run = async (): Promise<void> => {
         try {
-          const handle = await this.#driver.acquire(worker, name);
-          this.#granted();
-          await this.#driver.release(worker, handle);
+          await this.#take(worker, name);
           end('granted');
         } catch (error) {
           this.#errors.add(error);
@@ -72,6 +70,13 @@ export class GapMonitor {
       };
       void run();
     });
+  }
+
+  async #take(worker: number, name: string): Promise<void> {
+    if ('run' in this.#driver) return this.#driver.run(worker, name, async () => this.#granted());
+    const handle = await this.#driver.acquire(worker, name);
+    this.#granted();
+    await this.#driver.release(worker, handle);
   }
 
   #granted(): void {

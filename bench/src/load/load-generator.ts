@@ -76,6 +76,12 @@ export class LoadGenerator {
     clearTimeout(timer);
   }
 
+  /** Sends SIGKILL, and waits for the process to exit. */
+  kill(): Promise<void> {
+    this.#child.kill('SIGKILL');
+    return this.stop();
+  }
+
   #ask(request: LoadRequest): Promise<LoadAnswer> {
     const id = ++this.#next;
     return new Promise((resolve, reject) => {

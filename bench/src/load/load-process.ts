@@ -50,13 +50,14 @@ async function run(workload: Workload): Promise<WorkloadResult | undefined> {
   const onPhase = (phase: 'measuring' | 'measured'): void => send({ type: 'phase', phase });
   if (driver === undefined) throw new Error('not connected');
   if (workload.type === 'cycles') return runCycles(driver, workload, onPhase);
+  if (workload.type === 'watch-gaps') {
+    watch = new GapMonitor(driver, workload);
+    return undefined;
+  }
   if ('run' in driver || holding === undefined) throw new Error(`${workload.type} needs a driver that holds locks`);
   switch (workload.type) {
     case 'contended':
       return runContended(driver, workload, onPhase);
-    case 'watch-gaps':
-      watch = new GapMonitor(driver, workload);
-      return undefined;
     case 'hold':
       return holding.hold(workload);
     case 'release-all':

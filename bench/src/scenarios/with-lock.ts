@@ -37,9 +37,9 @@ interface Call extends Omit<DriverSpec, 'endpoints'> {
   readonly isFreshToo?: true;
 }
 
-const BASELINE = 'redlock.using on 3 synced Redis';
-const ONE_REDIS = 'redlock.using on 1 default Redis';
-const UNAWAITED_BASELINE = 'redlock on 3 Redis, release not awaited';
+export const BASELINE = 'redlock.using on 3 synced Redis';
+export const ONE_REDIS = 'redlock.using on 1 default Redis';
+export const UNAWAITED_BASELINE = 'redlock on 3 Redis, release not awaited';
 const UNAWAITED = 'withLock, awaitRelease: false';
 const LOCKFILE = 'proper-lockfile';
 const lockd = lockdSystem({ nodes: 3 });
@@ -58,7 +58,7 @@ const CALLS: readonly Call[] = [
   { name: UNAWAITED_BASELINE, system: redlockSystem, type: 'redlock-unawaited' },
   { name: UNAWAITED, system: lockd, type: 'with-lock', clientOptions: { awaitRelease: false } },
 ];
-const EMBEDDED = {
+export const EMBEDDED = {
   leader: 'withLock, embed() on the leader',
   follower: 'withLock, embed() on a follower',
   machine: "withLock, embed() with 'this-machine'",
@@ -101,11 +101,7 @@ export async function runWithLock(context: Context, options: WithLockOptions): P
   const fresh = await measureFresh(context, freshCalls, options);
   return {
     title: 'withLock beside redlock.using',
-    systems: [...versions].map(([system, version]) => ({
-      name: system.name,
-      version,
-      description: DESCRIPTIONS.get(system) ?? system.description,
-    })),
+    systems: [...versions].map(([system, version]) => describeSystem(system, version)),
     tables: [
       warmTable(warm, options),
       freshTable(fresh, options),
@@ -120,6 +116,10 @@ export async function runWithLock(context: Context, options: WithLockOptions): P
     ],
     data: { rows, warm, fresh },
   };
+}
+
+export function describeSystem(system: LockSystem, version: string): Findings['systems'][number] {
+  return { name: system.name, version, description: DESCRIPTIONS.get(system) ?? system.description };
 }
 
 async function start(context: Context, cleanups: Cleanups, system: LockSystem): Promise<RunningSystem> {
@@ -154,9 +154,9 @@ async function inProcessContenders(
       contenders.push({ name, baseline: baselineOf(name), system: { processes: async () => others }, load });
   };
   if (isChosen(EMBEDDED.leader) || isChosen(EMBEDDED.follower)) {
-    const loads = await embedCluster(scratch, connect);
-    add(EMBEDDED.leader, loads[0] as LoadGenerator, loads);
-    add(EMBEDDED.follower, loads[1] as LoadGenerator, loads);
+    const loads = await (await embedCluster(scratch, connect)).leaderFirst();
+    add(EMBEDDED.leader, loads[0], loads);
+    add(EMBEDDED.follower, loads[1], loads);
   }
   if (isChosen(EMBEDDED.machine)) add(EMBEDDED.machine, await embedOnThisMachine(scratch, connect), []);
   if (isChosen(LOCKFILE))

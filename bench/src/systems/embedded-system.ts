@@ -4,6 +4,7 @@ import type { DriverSpec } from '../drivers/driver.ts';
 import type { LoadGenerator } from '../load/load-generator.ts';
 import { waitUntil } from '../processes/children.ts';
 import type { Scratch } from '../processes/scratch.ts';
+import type { Distance } from '../relay/distance.ts';
 import { readStatus } from './lockd-system.ts';
 
 const INSTANCES = 3;
@@ -20,18 +21,43 @@ export async function embedOnThisMachine(scratch: Scratch, connect: Connect): Pr
   return connect({ type: 'embedded', endpoints: ['this-machine'], embedOptions });
 }
 
-/** Starts three load generators that each embed a node. Resolves to them, leader first, once all nodes are voters. */
-export async function embedCluster(scratch: Scratch, connect: Connect): Promise<readonly LoadGenerator[]> {
+type Three = readonly [LoadGenerator, LoadGenerator, LoadGenerator];
+
+export interface EmbeddedCluster {
+  /** Resolves to the instances once all of them are voters. */
+  leaderFirst(): Promise<Three>;
+  /** Starts a new process with the address and the directory of one that has exited. */
+  restart(load: LoadGenerator): Promise<LoadGenerator>;
+}
+
+/** Starts three load generators that each embed a node. With `distance`, they reach each other through its relays. */
+export async function embedCluster(scratch: Scratch, connect: Connect, distance?: Distance): Promise<EmbeddedCluster> {
   const firstPort = await reservePorts(PEER_PORT_OFFSET + INSTANCES);
-  const ports = Array.from({ length: INSTANCES }, (_, index) => firstPort + index);
-  const endpoints = ports.map((port) => `127.0.0.1:${port}`);
+  // Relaying the whole range keeps each advertised peer port at its offset.
+  const range = Array.from({ length: PEER_PORT_OFFSET + INSTANCES }, (_, index) => firstPort + index);
+  const endpoints = ((await distance?.to(range)) ?? range).slice(0, INSTANCES).map((port) => `127.0.0.1:${port}`);
   const secret = randomBytes(32).toString('hex');
-  const loads = await Promise.all(
-    ports.map((port) =>
-      connect({ type: 'embedded', endpoints, embedOptions: { port, secret, dataDir: scratch.make('embedded') } }),
-    ),
-  );
+  const specs = endpoints.map((advertise, index): DriverSpec => {
+    const address = { port: firstPort + index, ...(distance && { host: '127.0.0.1', advertise }) };
+    return { type: 'embedded', endpoints, embedOptions: { ...address, secret, dataDir: scratch.make('embedded') } };
+  });
+  const loads = await Promise.all(specs.map(connect));
   await initCluster(endpoints, secret);
+  return {
+    async leaderFirst() {
+      const pid = await leaderOfThree(endpoints, secret);
+      return loads.toSorted((a, b) => Number(b.pid === pid) - Number(a.pid === pid)) as unknown as Three;
+    },
+    async restart(load) {
+      const index = loads.indexOf(load);
+      loads[index] = await connect(specs[index] as DriverSpec);
+      return loads[index];
+    },
+  };
+}
+
+/** Waits for three voters, and returns the leader's process ID. */
+async function leaderOfThree(endpoints: readonly string[], secret: string): Promise<number | undefined> {
   const env = { ...process.env, LOCKD_SECRET: secret };
   const urls = endpoints.map((endpoint) => `wss://${endpoint}`);
   let leaderPid: number | undefined;
@@ -41,7 +67,7 @@ export async function embedCluster(scratch: Scratch, connect: Connect): Promise<
     return leaderPid !== undefined && nodes.filter(({ role }) => role === 'follower').length === INSTANCES - 1;
   };
   await waitUntil('three embedded voters', allVote, DEADLINE_MS, 500);
-  return loads.toSorted((a, b) => Number(b.pid === leaderPid) - Number(a.pid === leaderPid));
+  return leaderPid;
 }
 
 /** Retries `lockd init` until it succeeds. The command fails until all instances are listening. */
