@@ -1,3 +1,4 @@
+import { join } from 'node:path/posix';
 import { describe, expect, test } from 'vitest';
 import { COMMANDS } from '../packages/lockd/src/cli/command-table.ts';
 import { readRepository } from './architecture/repository.ts';
@@ -31,6 +32,7 @@ describe('CLI flags in the manual', () => {
     '--max-semi-space-size',
     '--network',
     '--no-install',
+    '--now',
     '--patch',
     '--permission',
     '--replicas',
@@ -63,6 +65,7 @@ test('the manual and the files in deploy/ mention only metrics that exist', () =
     'docs/deploy/standalone.md',
     'docs/reference/embedded.md',
     'docs/reference/cluster.md',
+    'docs/reference/telemetry.md',
     'docs/operate/monitoring.md',
     'docs/operate/troubleshooting.md',
     'deploy/prometheus-alerts.yaml',
@@ -110,11 +113,11 @@ test.each(['docs/internals/recipes.md', 'docs/internals/tests.md'])('%s names on
   expect(named.filter((name) => ![...texts.keys()].some((path) => `/${path}`.endsWith(`/${name}`)))).toEqual([]);
 });
 
-test('docs/README.md links to every page under docs/', () => {
-  const index = 'docs/README.md';
-  const unlisted = [...pages.keys()].filter(
-    (page) => page.startsWith('docs/') && page !== index && !textOf(index).includes(`](${page.slice('docs/'.length)})`),
+test('the index for users or the one for contributors links to every page under docs/', () => {
+  const listed = ['docs', 'docs/internals'].flatMap((folder) =>
+    found(textOf(`${folder}/README.md`), /\]\(([^)#]+)\)/g).map((link) => join(folder, link)),
   );
+  const unlisted = [...pages.keys()].filter((page) => page.startsWith('docs/') && !listed.includes(page));
   expect(unlisted).toEqual([]);
 });
 

@@ -24,10 +24,8 @@ declare module 'croner';
 declare module 'node-cron';
 declare module 'node-schedule';
 declare module 'redlock';
-declare module 'p-retry';
 declare module 'https-proxy-agent';
 declare const connect: typeof import('lockd/client').connect;
-declare const client: import('lockd/client').LockClient;
 declare const locks: import('lockd').EmbeddedClient;
 declare const lock: import('lockd/client').HeldLock;
 declare const fence: import('lockd/fencing').SqlFence;
@@ -35,10 +33,10 @@ declare const admin: any, pg: any, tx: any, sql: any, server: any, seat: any, Re
 declare const app: any, db: any, createOrder: any, startConsumer: any;
 declare const pool: { query: any; getConnection(): Promise<any> };
 declare function hostname(): string;
+declare function sleep(ms: number): Promise<void>;
 declare function save(...values: any[]): Promise<void>;
 declare function sendInvoices(...values: any[]): Promise<void>;
 declare function invoicesOnce(scheduledAt: Date): Promise<void>;
-declare function tick(term: import('lockd/client').HeldLock): Promise<void>;
 declare function work(): Promise<void>;
 `;
 
@@ -94,7 +92,7 @@ test('the JavaScript snippets in the manual type-check against the real API', { 
     const name = /^\/\/ (\w+\.mjs)\n/.exec(text)?.[1];
     if (name !== undefined) programs.set(name, text);
   }
-  programs.set('mistaken.mjs', "await client.withLocks('a', work)");
+  programs.set('mistaken.mjs', "await locks.withLocks('a', work)");
   expect(await errorsIn(programs)).toEqual([expect.stringMatching(/mistaken\.mjs.*withLocks/)]);
 });
 

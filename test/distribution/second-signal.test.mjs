@@ -42,12 +42,14 @@ beforeAll(async () => {
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 /** Starts the first program of a page in its own process group, and waits until a job runs. */
-async function start({ page = GUIDE, job = 'plainJob', launcher = [], listen = 'process.on(' }) {
+async function start({ page = GUIDE, job = 'plainJob', launcher = [], listen = 'process.on(', isLong = false }) {
   const cwd = mkdtempSync(join(project, 'app-'));
   const port = await reservePorts(2);
   const dataDir = JSON.stringify(mkdtempSync(join(project, 'data-')));
-  const program = snippetsOf(page, pages.get(page))[0]
-    .text.replace("'this-machine'", `'this-machine', port: ${port}, dataDir: ${dataDir}`)
+  const [first, second] = snippetsOf(page, pages.get(page)).map(({ text }) => text);
+  // The long handler replaces the short one.
+  const program = (isLong ? first.split('async function shutDown')[0] + second : first)
+    .replace("'this-machine'", `'this-machine', port: ${port}, dataDir: ${dataDir}`)
     .replace('listen(3000)', "listen(0, '127.0.0.1')")
     // The test decides when the job ends, however busy the machine is.
     .replace("drain: '3s'", "drain: '1m'")
@@ -83,6 +85,12 @@ async function start({ page = GUIDE, job = 'plainJob', launcher = [], listen = '
 describe.skipIf(process.platform === 'win32')('the documented shutdown handler', () => {
   test.each([GUIDE, 'docs/deploy/compose.md'])('of %s lets a job with execa finish', async (page) => {
     const app = await start({ page, job: 'execaJob' });
+    app.run.child.kill('SIGTERM');
+    await app.expectGracefulEnd();
+  });
+
+  test('for deploys that remove instances lets a job with execa finish', async () => {
+    const app = await start({ isLong: true, job: 'execaJob' });
     app.run.child.kill('SIGTERM');
     await app.expectGracefulEnd();
   });

@@ -1,4 +1,4 @@
-// Follows stack traces of the packed archives to the TypeScript source, as docs/start/install.md describes.
+// Follows stack traces of the packed archives to the TypeScript source, as docs/reference/platforms.md describes.
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';

@@ -152,7 +152,11 @@ async function expectRestored(fleet, outside, lastToken) {
 describe.concurrent('three machines', { timeout: 3 * HANG_MS }, () => {
   test("the README's program gets a lock on each, without a command", async (context) => {
     const fleet = await fleetOf(context);
-    writeFileSync(join(project, 'readme.mjs'), blockAfter('README.md', 'three-machines.test.mjs'));
+    const program = blockAfter('README.md', 'three-machines.test.mjs').replaceAll('127.0.0.1:711', '10.0.0.');
+    writeFileSync(
+      join(project, 'readme.mjs'),
+      `${program}await locks.withLock('seat', { wait: Infinity }, ({ token }) => console.log('booking with fencing token', token))`,
+    );
     const start = (machine) => fleet.run(machine, [process.execPath, 'readme.mjs']);
     const apps = [start(3), start(1)];
     await until('the first warning', () => apps[0].stderr.includes('LOCKD_NO_QUORUM'), HANG_MS);

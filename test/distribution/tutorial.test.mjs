@@ -20,11 +20,11 @@ import { installable } from './archive.ts';
 
 const STEP_TIMEOUT_MS = 120_000;
 const BLOCK = /(?<prose>[^]*?)^```(?<language>\w+)\n(?<text>[^]*?)^```$/gm;
-/** The tutorial announces the warnings about a container, a missing cluster and Alice's lost lock. */
-const UNANNOUNCED_WARNING = /\[LOCKD_(?!NO_VOLUME|LOCAL_VOLUME|UNKNOWN_MOUNT|NO_QUORUM|NOT_READY|LOST).*/g;
+/** The tutorial announces the warnings about a container, the new cluster and Alice's lost lock. */
+const UNANNOUNCED_WARNING =
+  /\[LOCKD_(?!NO_VOLUME|LOCAL_VOLUME|UNKNOWN_MOUNT|NO_QUORUM|CREATING_CLUSTER|NEW_CLUSTER|LOST).*/g;
 /** The placeholders in the tutorial's commands, whose values are in earlier output. */
 const PLACEHOLDERS = {
-  FIRST_PID: () => /pid (\d+) is up/.exec(transcript())[1],
   LEADER_PID: () => {
     const [, leaderPort] = [...transcript().matchAll(/^(?=.* {2}leader ).*127\.0\.0\.1:(\d+)/gm)].at(-1);
     return new RegExp(`pid (\\d+) is up on port ${leaderPort}`).exec(transcript())[1];
@@ -32,7 +32,6 @@ const PLACEHOLDERS = {
 };
 const KEYS = {
   'press enter': (child) => child.stdin.write('\n'),
-  'press ctrl-c': (child) => process.kill(-child.pid, 'SIGINT'),
   // A process group without a terminal ignores SIGTSTP.
   'press ctrl-z': (child) => process.kill(-child.pid, 'SIGSTOP'),
   'run `fg`': (child) => process.kill(-child.pid, 'SIGCONT'),
@@ -96,7 +95,8 @@ async function start(terminal, script) {
   await until(`the prompt of terminal ${terminal}`, () => previous === undefined || previous.exit !== undefined);
   const filledIn = script.replaceAll(/\w+_PID/g, (name) => PLACEHOLDERS[name]());
   const cwd = existsSync(project) ? project : work;
-  const child = spawn('sh', ['-ec', variables + filledIn], { cwd, detached: true });
+  const env = { ...process.env, XDG_STATE_HOME: join(work, 'state') };
+  const child = spawn('sh', ['-ec', variables + filledIn], { cwd, env, detached: true });
   const command = { terminal, child, output: `$ ${filledIn}`, recent: '', exit: undefined };
   commands.push(command);
   for (const stream of [child.stdout, child.stderr]) {

@@ -26,7 +26,7 @@ const QUESTIONS = {
   'webhook duplicate': 'guides/once.html#run-work-once',
   'SIGTERM graceful shutdown': 'guides/shutdown.html#graceful-shutdown',
   'rotate secret': 'operate/security.html#rotate-the-secret',
-  'fake timers': 'guides/testing.html#fake-timers',
+  'fake timers': 'reference/testing.html#fake-timers',
   'prometheus alerts': 'operate/monitoring.html#alerts',
   'job time zone': 'guides/schedules.html#time-zones',
   'who holds the lock': 'operate/inspecting.html#who-holds',
@@ -51,6 +51,7 @@ const FIRST_QUESTIONS = {
   'job not running': 'operate/troubleshooting.html#a-job-has-stopped',
   'a deploy hangs': 'operate/troubleshooting.html#a-deploy-hangs',
   'a machine is gone': 'operate/troubleshooting.html#a-machine-is-gone',
+  'lost disk': 'operate/troubleshooting.html#a-machine-is-gone',
   'a holder is blocked in SQL': 'operate/troubleshooting.html#a-holder-is-blocked-in-sql',
   embed: 'api/lockd.html',
   minVoters: 'api/lockd.html#embedoptionsminvoters',
@@ -158,6 +159,13 @@ await test('the check detects a clipped table, program, paragraph and image', as
 
 await test('for each first question of a newcomer, the answer is among the first three results', async () => {
   assert.deepEqual(await missedOf(FIRST_QUESTIONS), []);
+});
+
+await test('the search omits the pages for contributors', async () => {
+  assert.equal(
+    (await missedOf({ 'the life of an instance': 'internals/', 'design decisions': 'internals/' })).length,
+    2,
+  );
 });
 
 await test('for all but three of the other questions, the answer is among the first three results', async (t) => {

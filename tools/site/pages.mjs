@@ -6,6 +6,9 @@ const ROOT = join(import.meta.dirname, '../..');
 const INDEX = 'docs/README.md';
 const HOME = 'tools/site/home.md';
 const LINK = /(?<mark>!?)\[(?<text>[^\]]*)\]\((?!\w+:)(?<target>[^)\s#]+)(?<heading>#[^)\s]*)?\)/g;
+/** The search omits these pages for contributors. */
+const INTERNAL =
+  /^(?:docs\/internals\/|docs\/api\/service|packages\/raft\/|bench\/README|ARCHITECTURE|CONTRIBUTING|STYLE)/;
 
 const read = (path) => readFileSync(join(ROOT, path), 'utf8');
 
@@ -46,7 +49,8 @@ export function writePages(folder) {
   for (const path of paths) {
     const file = join(folder, routeOf(path));
     mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, path.endsWith('.md') ? relinked(path) : listing(path));
+    const settings = INTERNAL.test(path) ? '---\nsearch: false\n---\n\n' : '';
+    writeFileSync(file, settings + (path.endsWith('.md') ? relinked(path) : listing(path)));
   }
 }
 

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
-import { WAIT_MS } from '@lockd/testkit';
-import { describe, expect, test } from 'vitest';
+import { HANG_MS, lockd, reservePorts, Subprocess, until, WAIT_MS } from '@lockd/testkit';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../src/cluster/cluster.ts';
 import { Random } from '../../src/random.ts';
 import { block, ROOT, readPage } from '../support/pages.ts';
@@ -69,15 +69,57 @@ describe('the README and the guides, as written', () => {
     }
   });
 
+  test(
+    'the README’s cluster keeps reporting when its leader is killed, and that instance rejoins',
+    async () => {
+      const home = mkdtempSync(join(tmpdir(), 'lockd-laptop-'));
+      const first = await reservePorts(103);
+      const ports = [first, first + 1, first + 2];
+      const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
+      writeFileSync(
+        file,
+        block(README, 'js', 'autoInit').replaceAll(/711(\d)/g, (_, at) => `${ports[at - 1]}`),
+      );
+      const [, secret = ''] = /LOCKD_SECRET=(\S+)/.exec(block(README, 'sh', 'cluster.mjs')) ?? [];
+      const env = { HOME: home, XDG_STATE_HOME: home, LOCKD_SECRET: secret };
+      const start = (port: number) => new Subprocess(process.execPath, [file, `${port}`], { env });
+      const instances = ports.map(start);
+      onTestFinished(async () => {
+        await Promise.all(instances.map((instance) => instance.stop()));
+        rmSync(file);
+        rmSync(home, { recursive: true });
+      });
+      const tokens = () => instances.flatMap(({ stdout }) => stdout.match(/\d{16}/g) ?? []).map(Number);
+      const peers = ports.map((port) => `127.0.0.1:${port}`).join();
+      const leaderOfThree = async () => {
+        const { code, stdout } = await lockd('status', '--check', '--peers', peers, '--secret', secret);
+        return code === 0 ? /^(?=.* {2}leader ).*127\.0\.0\.1:(\d+)/m.exec(stdout)?.[1] : undefined;
+      };
+
+      await until('a report', () => tokens().length > 0);
+      const port = Number(await until('three voters', leaderOfThree, 60_000));
+      const leader = instances[port - first] ?? expect.fail(`no instance has port ${port}`);
+      leader.child.kill('SIGKILL');
+      await leader.exited;
+      const last = Math.max(...tokens());
+      // The killed leader may still have granted the first of them.
+      await until('two more reports', () => tokens().filter((token) => token > last).length >= 2);
+      instances.push(start(port));
+      await until('three voters again', leaderOfThree);
+      expect(new Set(tokens()).size).toBe(tokens().length);
+    },
+    3 * HANG_MS,
+  );
+
   test('the createNode example in the guide starts a node that grants a lock', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-embedded-'));
     const ports = await freePorts(6, new Random(process.pid * 31));
     // Replace only the ports and the data directory in the guide's snippet. The file is written inside the package, so
     // that its imports resolve as they do for a user.
     const written = new Map(['7101', '7102', '7103', '7201', '7202', '7203'].map((port, at) => [port, `${ports[at]}`]));
-    const snippet = block(STANDALONE, 'js', 'createNode')
+    const snippet = block(readPage('docs/reference/cluster.md'), 'js', 'createNode')
       .replaceAll(/\b7[12]0[123]\b/g, (port) => written.get(port) as string)
-      .replace('./data', directory);
+      .replace('/var/lib/lockd', directory);
     const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
     writeFileSync(file, snippet);
     try {

@@ -49,8 +49,8 @@ export default {
               /^(?:an?|the|of|for|in|to|do|does|can|i|it|my|is|how|what)$/i.test(term) ? null : term.toLowerCase(),
           },
           searchOptions: {
-            // Pages for contributors rank lower. The README, at project/ itself, is for users.
-            boostDocument: (id) => (/\/(?:internals|project)\/(?!#)/.test(id) ? 0.3 : 1),
+            // Files outside the manual rank lower, except the README, at project/ itself.
+            boostDocument: (id) => (/\/project\/(?!#)/.test(id) ? 0.3 : 1),
           },
         },
       },

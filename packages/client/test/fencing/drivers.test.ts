@@ -104,9 +104,9 @@ describe('invalid arguments are rejected before any query', () => {
 });
 
 test.each<SqlDialect>(['postgresql', 'mysql', 'sqlite'])(
-  'docs/guides/fencing.md shows the exact CREATE TABLE statement of the fencing token table for the SQL dialect %s',
+  'docs/reference/fencing.md shows the exact CREATE TABLE statement of the fencing token table for the SQL dialect %s',
   (dialect) => {
-    const page = readFileSync(new URL('../../../../docs/guides/fencing.md', import.meta.url), 'utf8');
+    const page = readFileSync(new URL('../../../../docs/reference/fencing.md', import.meta.url), 'utf8');
     expect(page).toContain(sqlFence(dialect).createTable);
   },
 );

@@ -25,7 +25,7 @@ const names = { name: 'x', a: 'a', b: 'b' };
 /** Evaluates a code snippet from the page. */
 function run<Result>(code: string, more: object = {}): Result {
   const connect = (options: object): unknown => cluster.connect(options);
-  return runInNewContext(`(${code})`, { ...names, client, connect, ...more }) as Result;
+  return runInNewContext(`(${code})`, { ...names, locks: client, connect, ...more }) as Result;
 }
 
 async function until<Value>(promise: Promise<Value>): Promise<Value> {
@@ -65,31 +65,31 @@ async function triesOnce(code: string, name: string): Promise<void> {
 }
 
 const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
-  'client.withLock(name, body)': isRenewed,
-  "client.withLock('7', body)": isRenewed,
-  'client.withAll([a, b], body)': async (code) => {
+  'locks.withLock(name, body)': isRenewed,
+  "locks.withLock('7', body)": isRenewed,
+  'locks.withAll([a, b], body)': async (code) => {
     await isRenewed(code);
     expect([await isFreeFor(other, 'a'), await isFreeFor(other, 'b')]).toEqual([true, true]);
     const body = (): Promise<void> => cluster.loseLock('b');
     await expect(until(run<Promise<void>>(code, { body }))).rejects.toMatchObject({ code: 'LOCKD_LOST' });
   },
-  'client.acquireAll([a, b])': async (code) => {
+  'locks.acquireAll([a, b])': async (code) => {
     await run(code);
     expect([await isFreeFor(other, 'a'), await isFreeFor(other, 'b')]).toEqual([false, false]);
     await expect(client.acquireAll([])).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
   },
-  'client.tryLock(name)': (code) => triesOnce(code, 'x'),
-  "client.tryLock('7')": (code) => triesOnce(code, '7'),
-  "client.acquire(name, { wait: '10s' })": async (code) => {
+  'locks.tryLock(name)': (code) => triesOnce(code, 'x'),
+  "locks.tryLock('7')": (code) => triesOnce(code, '7'),
+  "locks.acquire(name, { wait: '10s' })": async (code) => {
     await other.acquire('x');
     await expect(until(run<Promise<HeldLock>>(code))).rejects.toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
   },
-  'client.acquire(name, { wait: Infinity })': async (code) => {
+  'locks.acquire(name, { wait: Infinity })': async (code) => {
     await waitsForEver(code, 'x');
     await expect(until(other.acquire('x'))).rejects.toMatchObject({ message: expect.stringContaining('30000 ms') });
   },
-  "client.acquire('7', { wait: Infinity })": (code) => waitsForEver(code, '7'),
-  "client.acquire(name, { lease: '10m' })": async (code) => {
+  "locks.acquire('7', { wait: Infinity })": (code) => waitsForEver(code, '7'),
+  "locks.acquire(name, { lease: '10m' })": async (code) => {
     const lock = await run<Promise<HeldLock>>(code);
     expect(lock.remaining).toBeLessThanOrEqual(15_000);
     await cluster.advance('9m');
@@ -97,17 +97,17 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     await cluster.advance('1m');
     expect(lock.held).toBe(false);
   },
-  "client.tryLock(name, { wait: '5s', lease: '10s' })": async (code) => {
+  "locks.tryLock(name, { wait: '5s', lease: '10s' })": async (code) => {
     const lock = await run<Promise<HeldLock>>(code);
     expect(await until(run<Promise<HeldLock | undefined>>(code))).toBeUndefined();
     await cluster.advance('10s');
     expect(lock.held).toBe(false);
   },
-  "client.tryLock(name, { wait: '10s' })": async (code) => {
+  "locks.tryLock(name, { wait: '10s' })": async (code) => {
     await other.acquire('x');
     expect(await until(run<Promise<undefined>>(code))).toBeUndefined();
   },
-  'client.acquire(name, { reentrant: lock })': async (code) => {
+  'locks.acquire(name, { reentrant: lock })': async (code) => {
     const lock = await client.acquire('x');
     expect((await run<Promise<HeldLock>>(code, { lock })).holdCount).toBe(2);
     await expect(until(client.acquire('x', { wait: '1s' }))).rejects.toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
@@ -117,13 +117,13 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     await cluster.loseLock('x');
     await expect(run<Promise<void>>(code, { lock })).rejects.toMatchObject({ code: 'LOCKD_LOST' });
   },
-  'client.acquire(name, { steal: true })': async (code) => {
+  'locks.acquire(name, { steal: true })': async (code) => {
     const readers = [await other.acquire('x', { mode: 'shared' }), await client.acquire('x', { mode: 'shared' })];
     expect((await run<Promise<HeldLock>>(code)).held).toBe(true);
     await cluster.advance(0);
     expect(readers.map(({ held }) => held)).toEqual([false, false]);
   },
-  "client.acquire(name, { minHold: '10m' })": async (code) => {
+  "locks.acquire(name, { minHold: '10m' })": async (code) => {
     await run(code);
     await until(client.close());
     await cluster.advance('9m');
@@ -131,12 +131,12 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     await cluster.advance('2m');
     expect(await isFreeFor(other, 'x')).toBe(true);
   },
-  'client.semaphore(name, { limit: 3 })': async (code) => {
+  'locks.semaphore(name, { limit: 3 })': async (code) => {
     const permit = await run<Semaphore>(code).acquire();
     await permit.release();
     expect((await other.semaphore('x', { limit: 5 }).acquire()).held).toBe(true);
   },
-  'client.semaphore(name, { limit: 3 }).acquire()': async (code) => {
+  'locks.semaphore(name, { limit: 3 }).acquire()': async (code) => {
     await Promise.all([run(code), run(code), run(code)]);
     expect(await other.semaphore('x', { limit: 3 }).tryAcquire()).toMatchObject({ ok: false });
   },
@@ -152,7 +152,7 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     await cluster.loseLock('b');
     expect(signals.map(({ aborted }) => aborted)).toEqual([false, true]);
   },
-  'client.election(name).run(lead)': async (code) => {
+  'locks.election(name).run(lead)': async (code) => {
     const lead = async (term: HeldLock): Promise<string> => {
       await cluster.sleep('1m');
       await term.release();
@@ -160,37 +160,37 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     };
     expect(await until(run<Promise<string>>(code, { lead }))).toBe('resigned');
   },
-  'client.election(name).leader()': async (code) => {
+  'locks.election(name).leader()': async (code) => {
     expect(await run(code)).toBeUndefined();
     const election: Election = other.election('x');
     void election.run(() => new Promise(() => {}), { metadata: { host: 'h1' } });
     await cluster.advance(0);
     expect(await run(code)).toMatchObject({ metadata: { host: 'h1' } });
   },
-  'client.election(name).observe()': async (code) => {
+  'locks.election(name).observe()': async (code) => {
     const leaders = run<ReturnType<Election['observe']>>(code);
     expect((await leaders.next()).value).toBeUndefined();
     void other.election('x').run(() => new Promise(() => {}), { metadata: { host: 'h1' } });
     expect((await until(leaders.next())).value).toMatchObject({ metadata: { host: 'h1' } });
   },
-  "client.acquire(name, { mode: 'shared' })": async (code) => {
+  "locks.acquire(name, { mode: 'shared' })": async (code) => {
     await other.acquire('x', { mode: 'shared' });
     expect((await run<Promise<HeldLock>>(code)).held).toBe(true);
     expect(await isFreeFor(other, 'x')).toBe(false);
   },
-  "client.acquire(name, { lockDelay: '15s' })": async (code) => {
+  "locks.acquire(name, { lockDelay: '15s' })": async (code) => {
     const lock = await run<Promise<HeldLock>>(code);
     await lock.release();
     expect(await isFreeFor(other, 'x')).toBe(true);
   },
-  'client.acquire(name, { signal })': async (code) => {
+  'locks.acquire(name, { signal })': async (code) => {
     await other.acquire('x');
     const controller = new AbortController();
     const waiting = run<Promise<HeldLock>>(code, { signal: controller.signal });
     controller.abort();
     await expect(waiting).rejects.toMatchObject({ name: 'AbortError' });
   },
-  'client.locks.request(name, body)': async (code) => {
+  'locks.locks.request(name, body)': async (code) => {
     expect(await run(code, { body: (lock: { readonly name: string }) => lock.name })).toBe('x');
   },
 };

@@ -9,7 +9,7 @@ import { type TestCluster, testCluster } from 'lockd/testing';
 import { expect, test, vi } from 'vitest';
 
 const GUIDES = new URL('../../../../docs/guides/', import.meta.url);
-const SNIPPETS = readdirSync(GUIDES).flatMap((page) =>
+const SNIPPETS = [...readdirSync(GUIDES), '../reference/calls.md'].flatMap((page) =>
   [...readFileSync(new URL(page, GUIDES), 'utf8').matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => ({
     page,
     code,
@@ -71,8 +71,54 @@ test('the transaction recipe loses no update', async () => {
   await using cluster = await testCluster();
   const db = database(cluster, new Map([['balance:7', 0]]));
   const clients = await twoClients(cluster);
-  await cluster.advanceUntil(Promise.all(clients.map((client) => run('balance:7', { client, db }))));
+  await cluster.advanceUntil(Promise.all(clients.map((client) => run('balance:7', { locks: client, db }))));
   expect(await db.get('balance:7')).toBe(20);
+});
+
+test('the recipe for a sync runs it a few times, one at a time, and once after the last change', async () => {
+  await using cluster = await testCluster();
+  const requests: ((sync: () => Promise<void>) => Promise<void>)[] = [];
+  for (const client of await twoClients(cluster)) {
+    // The program ends by closing its client, which this test still needs.
+    const embed = () => ({ tryLock: client.tryLock.bind(client), withLock: client.withLock.bind(client), close() {} });
+    requests.push(await run('requestSync', { embed, sleep: async () => {}, console: { log() {} } }, 'requestSync'));
+  }
+  const events: (number | 'end')[] = [];
+  let version = 0;
+  const sync = async () => {
+    events.push(version);
+    await cluster.sleep(1050);
+    events.push('end');
+  };
+  const calls: Promise<void>[] = [];
+  for (const request of Array.from({ length: 8 }, () => requests).flat()) {
+    version++;
+    calls.push(request(sync));
+    await cluster.advance(100);
+  }
+  await cluster.advanceUntil(Promise.all(calls));
+  expect(events).toEqual([1, 'end', 11, 'end', 16, 'end']);
+});
+
+test.each([
+  ['take turns after one of them hangs', false, ['start', 'end', 'start', 'end'], 1],
+  ['do not start after their ticks have failed', true, [], 2],
+])('two jobs that share a lock %s', async (_, isBlocked, expected, failedCount) => {
+  await using cluster = await testCluster({ startDate: '2027-03-01T02:59:59Z' });
+  vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const clients = await twoClients(cluster);
+  const blocker = isBlocked ? await clients[0].acquire('catalog') : undefined;
+  const events: string[] = [];
+  const sleep = async (ms: number, _value: undefined, { signal }: { signal: AbortSignal }) => {
+    await (events.push('start') === 1 ? once(signal, 'abort') : cluster.sleep(ms));
+    events.push('end');
+  };
+  for (const client of clients) await run('has the catalog', { embed: () => client, sleep, console: { log() {} } });
+  await cluster.advance(isBlocked ? '53s' : '30s');
+  await blocker?.release();
+  await cluster.advance('1s');
+  expect(events).toEqual(expected);
+  expect((await clients[0].listSchedules()).filter(({ state }) => state === 'failed')).toHaveLength(failedCount);
 });
 
 test('the stream recipe holds the lock while it is read, and releases it if the reader stops early', async () => {
@@ -80,7 +126,7 @@ test('the stream recipe holds the lock while it is read, and releases it if the 
   const db = { rows: () => [1, 2, 3] };
   const seen: number[] = [];
   const read = async (client: LockClient): Promise<void> => {
-    for await (const row of await run<AsyncIterable<number>>('exportRows', { client, db }, 'exportRows()')) {
+    for await (const row of await run<AsyncIterable<number>>('exportRows', { locks: client, db }, 'exportRows()')) {
       seen.push(row);
       await cluster.sleep(100);
       if (row === 2) break;
@@ -96,7 +142,7 @@ test('the migration recipe starts every replica after a migration that outlasts 
   const db = { migrate: () => events.length > 0 || cluster.sleep('35s').then(() => events.push('migrated')) };
   const server = { listen: () => events.push('listening') };
   const clients = await twoClients(cluster);
-  await cluster.advanceUntil(Promise.all(clients.map((client) => run('db.migrate', { client, db, server }))));
+  await cluster.advanceUntil(Promise.all(clients.map((client) => run('db.migrate', { locks: client, db, server }))));
   expect(events).toEqual(['migrated', 'listening', 'listening']);
 });
 
@@ -110,7 +156,7 @@ test('the consumer recipe leaves one consumer, also if a term ends while its con
       consumers.add(index);
       return { stop: () => consumers.delete(index) };
     };
-    void run('startConsumer', { client, startConsumer });
+    void run('startConsumer', { locks: client, startConsumer });
   }
   await cluster.loseLock('orders');
   await cluster.advance('3s');
@@ -125,7 +171,7 @@ test('the recipe for a retried request returns the first response, also if its r
   const clients = await twoClients(cluster);
   let count = 0;
   const globals = { db: database(cluster), createOrder: () => `order ${++count}` };
-  const place = (client: LockClient) => run('placeOrder', { client, ...globals }, "placeOrder('k')");
+  const place = (client: LockClient) => run('placeOrder', { locks: client, ...globals }, "placeOrder('k')");
   expect(await cluster.advanceUntil(Promise.all(clients.map(place)))).toEqual(['order 1', 'order 1']);
   expect(await clients[0].resetCompletion('order:k', 'k')).toBe(true);
   expect(await cluster.advanceUntil(place(clients[1]))).toBe('order 1');
@@ -134,8 +180,11 @@ test('the recipe for a retried request returns the first response, also if its r
 test('the recipe for notifying a holder stops its work when another client waits, and not before', async () => {
   await using cluster = await testCluster();
   const [client, other] = await twoClients(cluster);
-  await run('untilWaiter', { client, save: async () => {} });
-  const holding = run('untilWaiter', { client, save: ({ signal }: { signal: AbortSignal }) => once(signal, 'abort') });
+  await run('untilWaiter', { locks: client, save: async () => {} });
+  const holding = run('untilWaiter', {
+    locks: client,
+    save: ({ signal }: { signal: AbortSignal }) => once(signal, 'abort'),
+  });
   await cluster.advance('1s');
   expect(await other.tryLock('upload:7')).toBeUndefined();
   await cluster.advanceUntil(Promise.all([other.acquire('upload:7', { wait: '1s' }), holding]));
@@ -148,14 +197,14 @@ test.each([
   await using cluster = await testCluster();
   const client = await cluster.connect();
   const request = "navigator.locks.request('a', (lock) => lock.token)";
-  expect(await run('defineProperty(navigator', { client, ...globals }, request)).toBeGreaterThan(0);
+  expect(await run('defineProperty(navigator', { locks: client, ...globals }, request)).toBeGreaterThan(0);
 });
 
 test('the recipe for a busy lock hides neither the timeout of an inner lock nor an outage', async () => {
   await using cluster = await testCluster();
   const [client, other] = await twoClients(cluster);
   const work = () => client.acquire('ledger', { wait: '1s' });
-  const report = () => cluster.advanceUntil(run('error.lockName', { client, work }));
+  const report = () => cluster.advanceUntil(run('error.lockName', { locks: client, work }));
   await other.acquire('ledger');
   await expect(report()).rejects.toMatchObject({ lockName: 'ledger' });
   await other.acquire('report');
@@ -165,7 +214,7 @@ test('the recipe for a busy lock hides neither the timeout of an inner lock nor 
   await expect(report()).rejects.toMatchObject({ cause: { code: 'LOCKD_NO_QUORUM' } });
 });
 
-test('calls fail in an outage as the guide to connecting states', { tags: 'thorough' }, async () => {
+test('calls fail in an outage as the reference of lock calls states', { tags: 'thorough' }, async () => {
   await using cluster = await testCluster();
   const [client, holder] = await twoClients(cluster);
   const codesOf = (call: Promise<unknown>) =>

@@ -1,10 +1,12 @@
-/** Runs the short examples of the locks guide, as they are printed there. */
+/** Runs the short examples of the locks guide and its reference, as they are printed there. */
 import { readFileSync } from 'node:fs';
 import { compileFunction } from 'node:vm';
 import { expect, onTestFinished, test } from 'vitest';
 import { testCluster } from '../../src/testing/index.ts';
 
-const PAGE = readFileSync(new URL('../../../../docs/guides/locks.md', import.meta.url), 'utf8');
+const PAGE = ['guides/locks.md', 'reference/calls.md']
+  .map((page) => readFileSync(new URL(`../../../../docs/${page}`, import.meta.url), 'utf8'))
+  .join('\n');
 
 async function setUp() {
   const cluster = await testCluster();
@@ -12,7 +14,7 @@ async function setUp() {
   const client = await cluster.connect();
   const run = (title: string, work: () => unknown): Promise<void> => {
     const code = PAGE.split(`## ${title}\n`)[1]?.split(/```(?:js)?\n/)[1] ?? expect.fail(title);
-    return compileFunction(`return (async () => {${code}})()`, ['client', 'work', 'save'])(client, work, work);
+    return compileFunction(`return (async () => {${code}})()`, ['locks', 'work', 'save'])(client, work, work);
   };
   return { cluster, client, run };
 }

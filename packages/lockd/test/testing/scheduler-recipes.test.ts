@@ -24,18 +24,37 @@ function stopSchedulers(): void {
 
 afterEach(stopSchedulers);
 
-describe.each(['node-cron', 'node-schedule', 'cron', 'croner'])('the recipe for %s', (library) => {
-  /** Starts the recipe as a new process would, two seconds before `tick`. */
-  function start(client: LockClient, tick: string, sendInvoices: (scheduledAt: Date) => unknown): void {
-    const code = ['function invoicesOnce', `from '${library}'`]
-      .map((text) => SNIPPETS.find((snippet) => snippet.includes(text)))
-      .join('\n')
-      .replace(/^import (.*) from (.*)$/m, 'const $1 = require($2);');
-    stopSchedulers();
-    vi.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
-    vi.setSystemTime(Date.parse(tick) - 2000);
-    runInThisContext(`(require, client, sendInvoices) => { ${code} }`)(require, client, sendInvoices);
+/** Starts the recipe that contains `words` as a new process would, two seconds before `tick`. */
+function startRecipe(
+  words: string,
+  client: LockClient,
+  tick: string,
+  sendInvoices: (scheduledAt: Date) => unknown,
+): void {
+  const code = ['function invoicesOnce', words]
+    .map((text) => SNIPPETS.find((snippet) => snippet.includes(text)))
+    .join('\n')
+    .replace(/^import (.*) from (.*)$/m, 'const $1 = require($2);');
+  stopSchedulers();
+  vi.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
+  vi.setSystemTime(Date.parse(tick) - 2000);
+  runInThisContext(`(require, locks, sendInvoices) => { ${code} }`)(require, client, sendInvoices);
+}
+
+test('the coordinator for node-cron’s `distributed` lets one of two processes run each tick', async () => {
+  await using cluster = await testCluster();
+  const sent: string[] = [];
+  for (const tick of TICKS.flatMap((each) => [each, each])) {
+    startRecipe('distributed: true', await cluster.connect(), tick, (date) => sent.push(date.toISOString()));
+    await vi.advanceTimersByTimeAsync(3000);
+    await cluster.advance(10);
+    await vi.advanceTimersByTimeAsync(10);
   }
+  expect(sent).toEqual(TICKS);
+});
+
+describe.each(['node-cron', 'node-schedule', 'cron', 'croner'])('the recipe for %s', (library) => {
+  const start = startRecipe.bind(undefined, `from '${library}'`);
 
   test('the documented cron library recipe runs each job once across two processes, identified by its scheduled time, although timers fire late', async () => {
     await using cluster = await testCluster();

@@ -1,4 +1,4 @@
-/** Runs the recipes of the schedules guide, as they are printed there. */
+/** Runs the recipes of the jobs reference, as they are printed there. */
 import { readFileSync } from 'node:fs';
 import { compileFunction } from 'node:vm';
 import { connect } from '@lockd/client';
@@ -8,7 +8,7 @@ import { TestNodes } from '../support/nodes.ts';
 import { runMain } from '../support/run-main.ts';
 import { setUp } from './schedule-fixture.ts';
 
-const PAGE = readFileSync(new URL('../../../../docs/guides/schedules.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../../../docs/reference/jobs.md', import.meta.url), 'utf8');
 
 function codeOf(title: string, language: string): string {
   return PAGE.split(`### ${title}\n`)[1]?.split(`\`\`\`${language}\n`)[1]?.split('\n```')[0] ?? expect.fail(title);
@@ -22,7 +22,7 @@ test('a job that is paused by a flag does no work, and stays ok', async () => {
   const { cluster, a, jumpTo } = await setUp();
   const paused = { rowCount: 1 };
   const sendInvoices = vi.fn<() => void>();
-  run('Pause a job', { client: a, pool: { query: () => paused }, sendInvoices });
+  run('Pause a job', { locks: a, pool: { query: () => paused }, sendInvoices });
   await cluster.advance('3s');
   expect(await a.listSchedules()).toMatchObject([{ state: 'ok', latestRun: { outcome: 'succeeded' } }]);
   paused.rowCount = 0;
@@ -57,7 +57,7 @@ test('an admin route runs the job, and gets its error', async () => {
   const { a } = await setUp();
   const post = vi.fn<(path: string, route: (...args: unknown[]) => void) => void>();
   const sendInvoices = vi.fn<() => Promise<void>>().mockRejectedValueOnce('no database');
-  run('Run a job from elsewhere', { client: a, admin: { post }, sendInvoices });
+  run('Run a job from elsewhere', { locks: a, admin: { post }, sendInvoices });
   const request = () => new Promise((resolve) => post.mock.lastCall?.[1]({}, { sendStatus: resolve }, resolve));
   expect([await request(), await request(), sendInvoices.mock.calls.length]).toEqual(['no database', 204, 2]);
 });
@@ -67,7 +67,7 @@ test('a job that runs at start does so once for each release', async () => {
   const runs: string[] = [];
   for (const RELEASE of ['1.0', '1.1', '1.0']) {
     for (const client of [a, b])
-      run('Run at start', { client, process: { env: { RELEASE } }, work: () => runs.push(RELEASE) });
+      run('Run at start', { locks: client, process: { env: { RELEASE } }, work: () => runs.push(RELEASE) });
     await cluster.advance(100);
   }
   expect(runs).toEqual(['1.0', '1.1']);
@@ -79,7 +79,7 @@ test('a customer’s schedule can be changed, and is gone once the last instance
   const sendInvoices = (...args: unknown[]): number => sent.push(args[2]);
   const instances = [a, b].map(
     (client) =>
-      run('A schedule per customer', { client, sendInvoices }, '[addCustomer, removeCustomer]') as [
+      run('A schedule per customer', { locks: client, sendInvoices }, '[addCustomer, removeCustomer]') as [
         (customer: object) => void,
         (id: number) => Promise<void>,
       ],
