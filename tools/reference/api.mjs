@@ -35,7 +35,8 @@ export async function apiPages(entries) {
   }));
   const chapters = [...topics, ...others];
   const places = new Map(chapters.flatMap(placesIn));
-  const open = ({ page }) => new Page(page, places, exported);
+  const originals = originalsOfOptions(chapters);
+  const open = ({ page }) => new Page(page, places, exported, originals);
   const entry = ({ page, title, introduction }, blocks) => [page, [`# ${title}`, introduction, ...blocks]];
   return Object.fromEntries([
     ...chapters.map((chapter) => entry(chapter, open(chapter).declarations(chapter))),
@@ -64,6 +65,21 @@ function placesIn({ page, children }) {
     const isAmbiguous = child.kind !== FunctionKind && taken.has(anchorOf(child.name));
     return [child, { page, heading: isAmbiguous ? `${child.name} (type)` : child.name }];
   });
+}
+
+/** Maps each option that repeats an earlier one, with the same type and docstring, to that one. */
+function originalsOfOptions(chapters) {
+  const [first, originals] = [new Map(), new Map()];
+  const declarations = chapters.flatMap(sorted).filter((each) => groupOf(each) === 'Options');
+  for (const option of declarations.flatMap(({ children = [] }) => children)) {
+    const { name, type, flags, comment = type?.declaration?.signatures?.[0].comment } = option;
+    if (comment === undefined) continue;
+    const parts = [...comment.summary, ...comment.blockTags.flatMap(({ content }) => content)];
+    const key = JSON.stringify([name, String(type), flags.isOptional, parts.map(({ text }) => text)]);
+    if (first.has(key)) originals.set(option, first.get(key));
+    else first.set(key, option);
+  }
+  return originals;
 }
 
 /** Returns one module for each entry point. Its `children` are its `exports`, and every type that those depend on. */
@@ -197,12 +213,14 @@ class Page {
   #name;
   #places;
   #exported;
+  #originals;
 
   /** `places` has the page and heading of each declaration, and `exported` has those that a program can import. */
-  constructor(name, places, exported) {
+  constructor(name, places, exported, originals) {
     this.#name = name;
     this.#places = places;
     this.#exported = exported;
+    this.#originals = originals;
   }
 
   contents(chapter) {
@@ -263,6 +281,7 @@ class Page {
       ({ inheritedFrom }) => !bases.some((base) => inheritedFrom?.name.startsWith(`${base.name}.`)),
     );
     const isOptions = groupOf(declaration) === 'Options';
+    const shared = members.filter((member) => this.#originals.has(member));
     return [
       heading,
       !this.#exported.has(declaration) && NOT_EXPORTED,
@@ -274,9 +293,10 @@ class Page {
       ...this.#description(declaration),
       type && this.#seeAlso([declaration]),
       bases.length > 0 && `Also has the members of ${bases.map((base) => this.#link(base)).join(' and ')}.`,
+      shared.length > 0 && `Shared options: ${shared.map((option) => this.#link(option)).join(', ')}.`,
       definitions(members.filter((member) => !hasHeading(declaration, member)).map((member) => this.#field(member))),
       ...members
-        .filter((member) => hasHeading(declaration, member))
+        .filter((member) => hasHeading(declaration, member) && !shared.includes(member))
         .flatMap((member) => [
           `### ${name}.${member.name}`,
           ...(member.kind === Method ? this.#calls(member) : this.#property(member, isOptions)),
@@ -337,6 +357,7 @@ class Page {
    * Links to a declaration, or to the one that has this member. Returns only the text if there is no such declaration.
    */
   #link(target, text = target.name) {
+    if (this.#originals.has(target)) return this.#link(this.#originals.get(target), text);
     const declaration = this.#places.has(target) ? target : target?.parent;
     if (!this.#places.has(declaration)) return code(text);
     const { page, heading: ofDeclaration } = this.#places.get(declaration);
