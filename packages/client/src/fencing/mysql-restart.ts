@@ -4,7 +4,8 @@
  */
 
 /** EXECUTE runs a text that is not visible here. So does CALL, but a guard after it would change FOUND_ROWS(). */
-const RESTART = /(?:^|;)\s*(?:BEGIN|START|COMMIT|EXECUTE|ROLLBACK(?!\s+(?:WORK\s+)?TO\b))\b/i;
+const KEYWORD = /(?:BEGIN|START|COMMIT|EXECUTE|ROLLBACK(?!\s+(?:WORK\s+)?TO\b))\b/i;
+const RESTART = new RegExp(String.raw`(?:^|;)\s*${KEYWORD.source}`, 'i');
 
 /** The server's version decides whether the content of such a comment runs, so a statement may begin at either end. */
 const EXECUTABLE_EDGE = /(\/\*M?!\d*|\*\/(?!\*))/;
@@ -20,5 +21,7 @@ const NOT_CODE = STRINGS.map(
 export function canRestart(query: unknown): boolean {
   const sql = (query as { readonly sql?: unknown } | undefined)?.sql ?? query;
   if (typeof sql !== 'string') return true;
+  // Removing the strings of a bulk statement would block the event loop for long.
+  if (!KEYWORD.test(sql)) return false;
   return NOT_CODE.some((pattern) => RESTART.test(sql.replace(pattern, (_, edge) => (edge === undefined ? ' ' : ';'))));
 }
