@@ -12,7 +12,7 @@ import { workloadTime } from './workload-time.ts';
 
 const PROXY = 'ws://proxy';
 const IDLE_MS = 100;
-/** More writes than a leader sends to a follower that acknowledges none. */
+/** Enough writes that a follower which acknowledges none gets further entries only with heartbeats. */
 const WRITES_BEYOND_WINDOW = 6;
 
 interface FollowerContext extends LoneContext {
