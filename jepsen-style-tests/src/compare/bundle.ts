@@ -1,0 +1,67 @@
+/** Links this checkout's driver with the sources of one version, which thus needs no installation or compilation. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
+import { join, relative, sep } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { build, type Plugin } from 'esbuild';
+import { UsageError } from '../usage.ts';
+
+export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const DRIVER = 'jepsen-style-tests/src/compare';
+const SOURCES = ['packages', 'jepsen-style-tests/src', 'tsconfig.base.json'];
+/** These define the workload and the faults, so every version gets them from this checkout. */
+const COMMON = [DRIVER, 'packages/raft/src/testing/simulated-disk.ts'];
+
+export const CHECKOUT = 'checkout';
+/** The commit of each release, oldest first. */
+export const RELEASES: Readonly<Record<string, string>> = JSON.parse(
+  readFileSync(join(ROOT, 'jepsen-style-tests/releases/commits.json'), 'utf8'),
+);
+
+/** Builds the worker of a release, a commit or `CHECKOUT` in a new `folder`, and resolves to its path. */
+export async function bundleWorker(version: string, folder: string): Promise<string> {
+  mkdirSync(folder);
+  const tree = version === CHECKOUT ? ROOT : extract(RELEASES[version] ?? version, folder);
+  const outfile = join(folder, 'worker.mjs');
+  await build({
+    entryPoints: [join(tree, DRIVER, 'row-worker.ts')],
+    outfile,
+    // Keeps the temporary folder's name out of the bundle, whose hash identifies its outcomes.
+    absWorkingDir: tree,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    target: 'node20',
+    conditions: ['lockd-source'],
+    plugins: [packagesOf(tree)],
+    logLevel: 'silent',
+  });
+  return outfile;
+}
+
+function extract(commit: string, folder: string): string {
+  if (spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status !== 0)
+    throw new UsageError(`${commit} is not a commit of this clone, or a release in releases/commits.json`);
+  execFileSync('git', ['archive', '--output', join(folder, 'sources.tar'), commit, ...SOURCES], { cwd: ROOT });
+  execFileSync('tar', ['-xf', 'sources.tar'], { cwd: folder });
+  for (const path of COMMON) cpSync(join(ROOT, path), join(folder, path), { recursive: true });
+  return folder;
+}
+
+/** Takes lockd's packages from `tree`, and their dependencies and generated pages from this checkout. */
+function packagesOf(tree: string): Plugin {
+  return {
+    name: 'packages',
+    setup(bundler) {
+      bundler.onResolve({ filter: /^[@a-z]|^#.*-page$/ }, async ({ path, kind, importer, pluginData }) => {
+        if (pluginData === 'redirected' || kind === 'entry-point' || isBuiltin(path)) return undefined;
+        const from = (resolveDir: string) => bundler.resolve(path, { kind, resolveDir, pluginData: 'redirected' });
+        const own = /^(?:@lockd\/)?(lockd|client|raft)(?:\/|$)/.exec(path)?.[1];
+        if (own !== undefined) return from(join(tree, 'packages', own));
+        const found = await from(join(ROOT, ...relative(tree, importer).split(sep).slice(0, 2)));
+        return { errors: found.errors, path: pathToFileURL(found.path).href, external: true, sideEffects: false };
+      });
+    },
+  };
+}

@@ -1,0 +1,111 @@
+import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type Arguments, readArguments, UsageError, wholeNumber } from '../usage.ts';
+import { reasonToAccept } from './accepted.ts';
+import { bundleWorker, CHECKOUT, RELEASES } from './bundle.ts';
+import { ROWS } from './rows.ts';
+import { judge, type Run, type Verdict } from './verdict.ts';
+import { Version } from './version.ts';
+
+const USAGE = `usage: npm run compare -- [options]
+
+Compares the availability of two versions in simulation. A version is a release since 0.8.0, a commit, or "${CHECKOUT}".
+
+  --candidate VERSION  the version to judge (default: ${CHECKOUT})
+  --against VERSION    the version that it must match (default: the newest release)
+  --rows REGEXP        only the rows whose names match, such as 'busy leader.*3'
+  --seed N             the first seed (default: 1)
+  --against-seed N     another first seed for the version of --against
+  --confirm N          the number of seeds for a row that differs (default: 10)
+  --trace              print the events of the candidate's runs
+
+Exits with 1 if a row is worse and not accepted, and with 2 for an invalid command line.`;
+
+const TEXT = { type: 'string' } as const;
+const OPTIONS = {
+  candidate: TEXT,
+  against: TEXT,
+  rows: TEXT,
+  seed: TEXT,
+  'against-seed': TEXT,
+  confirm: TEXT,
+  trace: { type: 'boolean' },
+  help: { type: 'boolean', short: 'h' },
+} as const;
+const MAX_SEED = 2 ** 40;
+const COLUMN_WIDTHS = [36, 5, 10, 12, 14];
+
+function print(...cells: string[]): void {
+  const line = cells.map((cell, at) => cell.padEnd(COLUMN_WIDTHS[at] ?? 0)).join('  ');
+  process.stdout.write(`${line.trimEnd()}\n`);
+}
+
+function cellsOf({ before, after, seeds }: Verdict): string[] {
+  const both = [before, after];
+  return [
+    String(seeds),
+    both.map(({ locks }) => locks).join(' -> '),
+    both.map(({ quorums }) => quorums).join(' -> '),
+    `${both.map(({ pauseMs }) => (pauseMs / 1000).toFixed(1)).join(' -> ')} s`,
+  ];
+}
+
+function rowsMatching(text: string): string[] {
+  let pattern: RegExp;
+  try {
+    pattern = new RegExp(text);
+  } catch (error) {
+    throw new UsageError(`--rows: ${(error as Error).message}`);
+  }
+  const names = [...ROWS.keys()];
+  const rows = names.filter((row) => pattern.test(row));
+  if (rows.length === 0) throw new UsageError(`--rows matches none of these:\n${names.join('\n')}`);
+  return rows;
+}
+
+/** Prints the table, and resolves to the exit code. */
+async function compare(values: Arguments['values'], folder: string): Promise<number> {
+  const candidate = String(values['candidate'] ?? CHECKOUT);
+  const against = String(values['against'] ?? Object.keys(RELEASES).at(-1));
+  const rows = rowsMatching(String(values['rows'] ?? ''));
+  const seed = wholeNumber('--seed', values['seed'], 1, 0, MAX_SEED);
+  const againstSeed = wholeNumber('--against-seed', values['against-seed'], seed, 0, MAX_SEED);
+  const confirmations = wholeNumber('--confirm', values['confirm'], 10, 1, 1000);
+  const older = new Version(against, await bundleWorker(against, join(folder, 'against')));
+  const newer = new Version(candidate, await bundleWorker(candidate, join(folder, 'candidate')));
+  print(`${against} from seed ${againstSeed} -> ${candidate} from seed ${seed}`);
+  print('condition, event, instances', 'seeds', 'lost locks', 'lost quorums', 'longest pause');
+  const counts = { worse: 0, accepted: 0 };
+  try {
+    for (const row of rows) {
+      const runOlder: Run = (nth) => older.measure({ row, seed: againstSeed + nth, isTraced: false });
+      const runNewer: Run = (nth) => newer.measure({ row, seed: seed + nth, isTraced: values['trace'] === true });
+      const verdict = await judge(runOlder, runNewer, confirmations);
+      const isWorse = verdict.worse.length > 0;
+      const reason = reasonToAccept(against, row, verdict.worse);
+      if (isWorse) counts[reason === undefined ? 'worse' : 'accepted'] += 1;
+      const remark = reason === undefined ? 'WORSE' : `accepted: ${reason}`;
+      print(row, ...cellsOf(verdict), isWorse ? remark : '');
+    }
+  } finally {
+    older.stop();
+    newer.stop();
+  }
+  print(`rows: ${rows.length}, worse: ${counts.worse}, accepted: ${counts.accepted}`);
+  return counts.worse === 0 ? 0 : 1;
+}
+
+const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'lockd-compare-')));
+process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
+process.on('SIGINT', () => process.exit(130));
+try {
+  const { values, words } = readArguments(process.argv.slice(2), OPTIONS);
+  if (words.length > 0) throw new UsageError(`unexpected argument ${words[0]}`);
+  if (values['help'] === true) print(USAGE);
+  else process.exitCode = await compare(values, scratch);
+} catch (error) {
+  if (!(error instanceof UsageError)) throw error;
+  process.stderr.write(`${error.message}\n\n${USAGE}\n`);
+  process.exitCode = 2;
+}
