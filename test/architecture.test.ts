@@ -30,7 +30,7 @@ describe('this repository', () => {
 
   test('the repository follows its import rules, has no forbidden import cycles, and has at most one clock.ts per package', () => {
     expect(checkArchitecture(modules, cycleExceptions).map(asLine)).toEqual([]);
-  }, 120_000);
+  });
 
   test('only one function emits warnings, so that each has a declared code', () => {
     const emitters = [...modules].filter(

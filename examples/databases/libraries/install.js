@@ -6,8 +6,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 
 process.chdir(import.meta.dirname);
 const STAMP = 'node_modules/.installed';
-const buildsSqlite = !process.argv.includes('--without-sqlite');
-const wanted = `${process.version} ${buildsSqlite} ${readFileSync('package.json', 'utf8')}`;
+const wanted = `${process.version} ${readFileSync('package.json', 'utf8')}`;
 
 function run(program, args, variables = {}) {
   // Drop the variables that `npm run` has set, because they would point npm at the repository's root package.
@@ -19,7 +18,7 @@ if (!existsSync(STAMP) || readFileSync(STAMP, 'utf8') !== wanted) {
   run('npm', ['install', '--ignore-scripts', '--no-audit', '--no-fund', '--no-package-lock']);
   // Without optimization, the two copies of SQLite compile in about a minute.
   const fromSource = { npm_config_build_from_source: 'true', CFLAGS: '-O0', CXXFLAGS: '-O0' };
-  if (buildsSqlite) run('npm', ['rebuild', 'better-sqlite3', 'sqlite3'], fromSource);
+  run('npm', ['rebuild', 'better-sqlite3', 'sqlite3'], fromSource);
 
   mkdirSync('node_modules/.generated', { recursive: true });
   for (const provider of ['postgresql', 'mysql', 'sqlite']) {
