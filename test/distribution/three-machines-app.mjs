@@ -1,8 +1,8 @@
 // A process that calls embed(), or connect() if its options have `endpoints`. Its parent sends it commands.
-import { embed } from 'lockd';
 import { connect } from 'lockd/client';
 
-const options = { ...JSON.parse(process.argv[2]), secret: process.env.LOCKD_SECRET };
+const { library = 'lockd', ...options } = { ...JSON.parse(process.argv[2]), secret: process.env.LOCKD_SECRET };
+const { embed } = await import(library);
 const locks = await (options.endpoints === undefined ? embed(options) : connect(options));
 const KEYED = 'keyed';
 const AT_ONCE = 500;

@@ -6,7 +6,9 @@ import {
   copyFileSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -16,7 +18,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { root } from '../../scripts/lib/root.mjs';
-import { machines, until, whyNoMachines } from '../../tools/testkit/index.js';
+import { machines, Release, until, whyNoMachines } from '../../tools/testkit/index.js';
 import { archive } from './archive.ts';
 
 /** Only guards against a hang. */
@@ -28,7 +30,7 @@ const RECORDS = IS_FULL ? 100_000 : 1000;
 let project;
 
 beforeAll(() => {
-  project = mkdtempSync(join(tmpdir(), 'lockd-machines-'));
+  project = realpathSync(mkdtempSync(join(tmpdir(), 'lockd-machines-')));
   const modules = join(project, 'node_modules');
   mkdirSync(join(modules, '.bin'), { recursive: true });
   execFileSync('tar', ['-xzf', archive, '-C', modules]);
@@ -57,14 +59,18 @@ async function fleetOf(context) {
   const run = await machines(context, 4);
   const disks = mkdtempSync(join(project, 'disks-'));
   const apps = new Map();
+  const homeOf = (machine) => join(disks, `home-${machine}`);
+  for (const machine of [0, 1, 2, 3, 4]) mkdirSync(homeOf(machine));
   const fleet = {
     listed: [1, 2, 3],
     backup: join(disks, 'locks.backup'),
+    homeOf,
     diskOf: (machine) => join(disks, `${machine}`),
     run: (machine, command, stdio) =>
       run(machine, command, {
         cwd: project,
         env: {
+          HOME: homeOf(machine),
           LOCKD_SECRET: SECRET,
           LOCKD_PEERS: addressesOf(fleet.listed).join(),
           XDG_STATE_HOME: fleet.diskOf(machine),
@@ -97,6 +103,16 @@ async function fleetOf(context) {
       const old = mkdtempSync(join(disks, 'old-'));
       for (const machine of fleet.listed) renameSync(fleet.diskOf(machine), join(old, `${machine}`));
       return old;
+    },
+    /** Stops these machines, and exchanges their disks with those in `old`. */
+    async swapDisks(old, numbers = fleet.listed) {
+      await Promise.all(numbers.map(fleet.stop));
+      for (const machine of numbers) {
+        const [mounted, other, spare] = [fleet.diskOf(machine), join(old, `${machine}`), join(old, 'spare')];
+        renameSync(mounted, spare);
+        renameSync(other, mounted);
+        renameSync(spare, other);
+      }
     },
     async untilSafe() {
       const voters = async () => {
@@ -250,4 +266,195 @@ describe.concurrent('three machines', { timeout: 3 * HANG_MS }, () => {
       await expectRestored(fleet, outside, lastToken);
     },
   );
+});
+
+/** Omits the warnings about the container and the disk on which the test runs. */
+function warningsOf({ stderr }) {
+  return stderr.match(/\[LOCKD_(?!NO_VOLUME|SLOW_WRITES).*/g) ?? [];
+}
+
+/** Resolves to the match in a process's warnings. */
+function untilWarned(app, pattern) {
+  return until(`the warning ${pattern}`, () => app.stderr.match(pattern) ?? false, HANG_MS);
+}
+
+describe('the data directories of autoInit', { tags: 'full', timeout: 3 * HANG_MS }, () => {
+  const autoInit = { autoInit: true };
+
+  test('a first start has two warnings, and a stop during the countdown after a loss keeps the records', async (context) => {
+    const fleet = await fleetOf(context);
+    const apps = await fleet.startAll(autoInit);
+    await fleet.untilSafe();
+    await apps[0].call('jobs', 10);
+    for (const app of apps) {
+      await untilWarned(app, 'LOCKD_NEW_CLUSTER');
+      expect(warningsOf(app)).toEqual([
+        '[LOCKD_CREATING_CLUSTER] LockdWarning: no cluster exists yet, so the instances create one in 18 s',
+        expect.stringMatching(/^\[LOCKD_NEW_CLUSTER\].* expected only on the first deploy/),
+      ]);
+    }
+
+    const volumes = await fleet.loseDisks();
+    for (const [at, app] of (await fleet.startAll(autoInit)).entries())
+      await untilWarned(app, `stop all instances before then.* was ${fleet.diskOf(at + 1)}/lockd/cluster-7101`);
+    await fleet.swapDisks(volumes);
+    const again = await fleet.startAll(autoInit);
+    expect(await again[0].call('jobs', 11)).toBe(1);
+    await fleet.untilSafe();
+    expect(again.flatMap(warningsOf).join()).not.toMatch(/_CLUSTER|_DATA_DIRS/);
+  });
+
+  test('a rolling deploy into a release folder, and its rollback, name both directories, and a move names none', async (context) => {
+    const fleet = await fleetOf(context);
+    const folderOf = (machine, release) => join(fleet.diskOf(machine), release);
+    const start = (machine, release) => fleet.start(machine, { ...autoInit, dataDir: folderOf(machine, release) });
+    const [first] = await Promise.all(fleet.listed.map((machine) => start(machine, 'v1')));
+    await first.call('jobs', 10);
+    const lastToken = await first.call('token');
+    await fleet.untilSafe();
+    for (const releases of [
+      ['v1', 'v2'],
+      ['v2', 'v1'],
+    ])
+      for (const machine of fleet.listed) {
+        const [from, to] = releases.map((release) => folderOf(machine, release));
+        await fleet.stop(machine);
+        const app = await start(machine, releases[1]);
+        await untilWarned(app, `starts in ${to}.* last ran in ${from}`);
+        await untilWarned(app, `keep the present directory, ${to}, and do not go back to ${from}`);
+        const { name } = await until(
+          'a member',
+          async () =>
+            (await app.call('status')).state === 'ready' &&
+            JSON.parse(readFileSync(join(to, 'member/member.json'), 'utf8')),
+          HANG_MS,
+          200,
+        );
+        const isVoter = (member) => member.name === name && member.role === 'voter';
+        await until('its vote', async () => (await app.call('status')).node?.members.some(isVoter), HANG_MS, 200);
+        await fleet.untilSafe();
+      }
+
+    await fleet.stop(1);
+    renameSync(folderOf(1, 'v1'), folderOf(1, 'fixed'));
+    const moved = await start(1, 'fixed');
+    expect(await moved.call('jobs', 11)).toBe(1);
+    expect(await moved.call('token')).toBeGreaterThan(lastToken);
+    expect(moved.stderr).not.toMatch(/_CLUSTER|_DATA_DIRS/);
+  });
+
+  test('instances that share a machine get no false warning, also with temporary directories or a read-only home', async (context) => {
+    const fleet = await fleetOf(context);
+    const ports = [7111, 7112, 7113];
+    const peers = ports.map((port) => `localhost:${port}`);
+    const startWith = (dataDirOf) =>
+      Promise.all(ports.map((port) => fleet.start(1, { ...autoInit, peers, port, dataDir: dataDirOf?.(port) })));
+    const expectOnly = async (apps, ...patterns) => {
+      for (const app of apps) for (const pattern of patterns) await untilWarned(app, pattern);
+      expect(apps.map(warningsOf)).toEqual(apps.map(() => patterns.map((pattern) => expect.stringMatching(pattern))));
+      await Promise.all(apps.map((app) => app.stop(0)));
+    };
+    const calm = 'CREATING_CLUSTER.*no cluster exists yet';
+    for (const patterns of [[calm, 'only on the first deploy'], []]) {
+      const apps = await startWith();
+      for (const app of apps) await app.call('token');
+      await until(
+        'three notes',
+        () =>
+          readdirSync(join(fleet.homeOf(1), '.local/state/lockd/last-cluster')).filter((name) => name.endsWith('.json'))
+            .length === 3,
+      );
+      await expectOnly(apps, ...patterns);
+    }
+
+    const temporary = mkdtempSync(join(tmpdir(), 'lockd-suite-'));
+    context.onTestFinished(() => rmSync(temporary, { recursive: true, force: true }));
+    await expectOnly(await startWith((port) => join(temporary, `${port}`)), calm);
+    expect(await fleet.shell(0, `mount --bind -o ro "${fleet.homeOf(1)}" "${fleet.homeOf(1)}"`)).toMatchObject({
+      code: 0,
+    });
+    await expectOnly(await startWith((port) => join(fleet.diskOf(1), `${port}`)), calm);
+  });
+
+  test('a founding beside 0.9.0, a rollback and an upgrade keep the records, without a false warning', async (context) => {
+    const fleet = await fleetOf(context);
+    const release = new Release('0.9.0');
+    context.onTestFinished(() => release.remove());
+    const old = { ...autoInit, library: release.urlOf('lockd/dist/esm/index.js') };
+    let lastToken = 0;
+    for (const [records, versions] of [
+      [autoInit, autoInit, old],
+      [old, old, old],
+      [autoInit, autoInit, autoInit],
+    ].entries()) {
+      const apps = await Promise.all(versions.map((options, at) => fleet.start(at + 1, options)));
+      lastToken = await expectKept(fleet, apps[0], records, lastToken);
+      expect(apps.flatMap(warningsOf).join()).not.toMatch(/_DATA_DIRS|It lacks/);
+      await Promise.all(fleet.listed.map(fleet.stop));
+    }
+  });
+
+  /** Leaves a cluster with 10 records on the `other` disks, and runs a later one with 20. */
+  async function twoClusters(context) {
+    const fleet = await fleetOf(context);
+    const found = async (records) => {
+      const [app] = await fleet.startAll(autoInit);
+      await fleet.untilSafe();
+      expect(await app.call('jobs', records)).toBe(records);
+      return { id: (await app.call('status')).clusterId, token: await app.call('token') };
+    };
+    const earlier = await found(10);
+    const other = await fleet.loseDisks();
+    return { fleet, other, earlier, later: await found(20) };
+  }
+
+  /** Resolves to the command that an instance prints for keeping this cluster. No lock is held, so it skips the pause. */
+  async function commandToKeep({ id }, app) {
+    await untilWarned(app, 'at 10.0.0.3:7101, and the earlier \\S+ at 10.0.0.1:7101 and 10.0.0.2:7101');
+    const [command] = await untilWarned(app, `lockd init --peers \\S+ --replaces ${id}`);
+    return `node_modules/.bin/${command} --force --pause 0`;
+  }
+
+  async function expectKept(fleet, app, records, lastToken) {
+    await fleet.untilSafe();
+    expect(await app.call('jobs', records + 1)).toBe(1);
+    const token = await app.call('token');
+    expect(token).toBeGreaterThan(lastToken);
+    return token;
+  }
+
+  test('after one stale directory, the printed steps keep the earlier cluster', async (context) => {
+    const { fleet, other, earlier, later } = await twoClusters(context);
+    await fleet.swapDisks(other);
+    const [app] = await fleet.startAll(autoInit);
+    await untilWarned(app, `the earlier cluster ${earlier.id} has resumed`);
+    await fleet.untilSafe();
+    expect(await app.call('jobs', 30)).toBe(20);
+
+    await fleet.swapDisks(other, [3]);
+    const stale = await fleet.start(3, autoInit);
+    await untilWarned(stale, `with cluster ${later.id}, but last ran there with cluster ${earlier.id}`);
+    const command = await commandToKeep(earlier, app);
+    await fleet.stop(3);
+    renameSync(fleet.diskOf(3), join(other, 'stale'));
+    await fleet.start(3, autoInit);
+    expect(await fleet.shell(1, command)).toMatchObject({ code: 0 });
+    await expectKept(fleet, app, 30, later.token);
+  });
+
+  test('after two returning directories, the printed command keeps the later cluster, and an unused log can be restored', async (context) => {
+    const { fleet, other, later } = await twoClusters(context);
+    await fleet.swapDisks(other, [1, 2]);
+    const [app] = await fleet.startAll(autoInit, [1, 2]);
+    const { code, output } = await fleet.shell(1, await commandToKeep(later, app));
+    expect({ code, output }).toMatchObject({ code: 0 });
+    const lastToken = await expectKept(fleet, app, 20, later.token);
+
+    const [, unused] = /^Not used: the log of 10\.0\.0\.1:7101.* moved to (\S+)\.$/m.exec(output);
+    const old = await fleet.loseDisks();
+    const again = await fleet.start(1, autoInit);
+    await restore(fleet, '**With `autoInit`,**', unused.replace(fleet.diskOf(1), join(old, '1')));
+    await fleet.startAll(autoInit, [2, 3]);
+    await expectKept(fleet, again, 10, lastToken);
+  });
 });
