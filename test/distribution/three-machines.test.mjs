@@ -289,7 +289,7 @@ describe('the data directories of autoInit', { tags: 'full', timeout: 3 * HANG_M
     for (const app of apps) {
       await untilWarned(app, 'LOCKD_NEW_CLUSTER');
       expect(warningsOf(app)).toEqual([
-        '[LOCKD_CREATING_CLUSTER] LockdWarning: no cluster exists yet, so the instances create one in 18 s',
+        expect.stringMatching(/^\[LOCKD_CREATING_CLUSTER\].* no cluster exists yet.* in \d+ s$/),
         expect.stringMatching(/^\[LOCKD_NEW_CLUSTER\].* expected only on the first deploy/),
       ]);
     }

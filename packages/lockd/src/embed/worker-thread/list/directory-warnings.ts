@@ -4,12 +4,15 @@
  */
 import { EXPECTED_AT_FIRST } from '../../../explain/first-deploy.ts';
 import type { Clock } from '../../../support/clock.ts';
+import { durationText } from '../../../support/duration-text.ts';
 import type { ClusterRecord, Report } from '../../discovery/protocol.ts';
 import { RESTORE_GUIDE } from '../../discovery/restore.ts';
 import { NewClusterWarning, type Warn } from '../member/new-cluster-warning.ts';
 
 /** With the cluster before the present one, a restarted instance still reports what was lost. */
 const CLUSTERS_NOTED = 2;
+/** The warnings wait this long for the note, so that a loss is not announced as a first start. */
+const NOTE_WAIT_MS = 3000;
 
 /** A cluster in which the instance has had a leader, with its last directory and member name there. */
 export interface Use extends Pick<ClusterRecord, 'id' | 'firstIndex'>, Pick<Report, 'name'> {
@@ -35,37 +38,55 @@ type Own = Pick<Report, 'cluster' | 'name'>;
  * countdown, restore after it, and stay if the cluster has survived.
  */
 export class DirectoryWarnings {
-  readonly #note: Note | undefined;
+  readonly #clock: Pick<Clock, 'after'>;
   readonly #warn: Warn;
   readonly #newCluster: NewClusterWarning;
-  #uses: readonly Use[];
+  #note: Note | undefined;
+  #awaitsNote = false;
+  #uses: readonly Use[] = [];
+  /** The last arguments of `follow`, which an idle instance rarely calls. */
+  #followed: [Own, string | undefined] | undefined;
   /** The use that the start did not continue, until the instance has a leader. */
   #interrupted: Use | undefined;
   #hasAnnouncedPause = false;
 
-  constructor(note: Note | undefined, clock: Pick<Clock, 'wallMs'>, warn: Warn) {
-    this.#note = note;
+  constructor(address: string, clock: Pick<Clock, 'after' | 'wallMs'>, warn: Warn) {
+    this.#clock = clock;
     this.#warn = warn;
+    this.#newCluster = new NewClusterWarning(clock, warn, (cluster) => describeLoss(this.#before(cluster), address));
+  }
+
+  /** The instance runs without waiting for its note. A late one corrects the warnings that were emitted without it. */
+  async onStart(own: Own, opening: Promise<Note | undefined>): Promise<void> {
+    const resume = (): void => {
+      this.#awaitsNote = false;
+      if (this.#followed !== undefined) this.follow(...this.#followed);
+    };
+    this.#awaitsNote = true;
+    const cancel = this.#clock.after(NOTE_WAIT_MS, resume);
+    const note = await opening;
+    cancel();
+    this.#note = note;
     this.#uses = note?.uses ?? [];
-    this.#newCluster = new NewClusterWarning(clock, warn, (cluster) => describeLoss(this.#before(cluster)));
-  }
-
-  onStart(own: Own): void {
     const [last] = this.#uses;
-    if (this.#note === undefined || last === undefined || continues(own, last, this.#note)) return;
-    this.#interrupted = last;
-    this.#warn('LOCKD_SEVERAL_DATA_DIRS', describeStart(own.cluster, last, this.#note.dataDir));
+    if (note !== undefined && last !== undefined && !continues(own, last, note)) {
+      this.#interrupted = last;
+      this.#hasAnnouncedPause = false;
+      this.#newCluster.reset();
+      this.#warn('LOCKD_SEVERAL_DATA_DIRS', describeStart(own.cluster, last, note.dataDir));
+    }
+    resume();
   }
 
-  /** `countdown` states when the pause ends, as in "in 18 s". */
-  onPause(countdown: string): void {
-    if (this.#hasAnnouncedPause) return;
+  onPause(remainingMs: number): void {
+    if (this.#hasAnnouncedPause || this.#awaitsNote) return;
     this.#hasAnnouncedPause = true;
-    this.#warn('LOCKD_CREATING_CLUSTER', describePause(countdown, this.#uses[0]));
+    this.#warn('LOCKD_CREATING_CLUSTER', describePause(`in ${durationText(remainingMs)}`, this.#uses[0]));
   }
 
   follow({ cluster, name }: Own, ledClusterId: string | undefined): void {
-    if (cluster === null) return;
+    this.#followed = [{ cluster, name }, ledClusterId];
+    if (cluster === null || this.#awaitsNote) return;
     const { id, firstIndex } = cluster;
     const [last] = this.#uses;
     const others = this.#uses.filter((use) => use.id !== id);
@@ -113,10 +134,11 @@ function describePause(countdown: string, last: Use | undefined): string {
   return `no instance has the data of cluster ${last.id}, so they create an empty cluster ${countdown}. To keep the old records, stop all instances before then, and start them on their old data directories. Here that was ${last.dataDir}`;
 }
 
-function describeLoss(earlier: Use | undefined): string {
+/** Names the address, because the status of other instances includes the leader's warnings. */
+function describeLoss(earlier: Use | undefined, address: string): string {
   if (earlier === undefined)
     return `${EXPECTED_AT_FIRST} Otherwise all records are gone, and old data directories must not be put back: see ${RESTORE_GUIDE}`;
-  return `It lacks the \`once\` records, keyed locks and records of schedules of cluster ${earlier.id}, which this instance had in ${earlier.dataDir}. Do not start on that data again, because fencing tokens would fall. If you need the records, restore from it, or from a backup: see ${RESTORE_GUIDE}`;
+  return `It lacks the \`once\` records, keyed locks and records of schedules of cluster ${earlier.id}, which ${address} had in ${earlier.dataDir}. Do not start on that data again, because fencing tokens would fall. If you need the records, restore from it, or from a backup: see ${RESTORE_GUIDE}`;
 }
 
 /** Returns undefined for a later cluster: an operator has created it, or `LOCKD_NEW_CLUSTER` reports it. */

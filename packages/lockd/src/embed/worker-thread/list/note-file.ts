@@ -8,12 +8,9 @@ import { join, relative, sep } from 'node:path';
 import type { HostPort } from '../../../config/addresses.ts';
 import { isCount } from '../../../lock-table/commands/shape.ts';
 import { CLUSTER_DATA_NAMES, isInside, lockdDirectoryIn, temporaryRoots } from '../../../storage/places.ts';
-import { type Clock, within } from '../../../support/clock.ts';
 import type { Logger } from '../../../support/log.ts';
 import type { Fields } from '../../discovery/protocol.ts';
 import type { Note, Use } from './directory-warnings.ts';
-
-const OPEN_TIMEOUT_MS = 5000;
 
 interface NoteOwner {
   readonly home: string | undefined;
@@ -23,17 +20,11 @@ interface NoteOwner {
 }
 
 /** Resolves to undefined for a temporary directory, and without a writable home directory. Never rejects. */
-export async function openNote(owner: NoteOwner, clock: Clock, log: Logger): Promise<Note | undefined> {
+export function openNote(owner: NoteOwner, log: Logger): Promise<Note | undefined> {
   const onError = (error: unknown): undefined => {
     log.info('cannot note the cluster in the home directory', { reason: (error as Error).message });
   };
-  const opening = open(owner, onError).catch(onError);
-  const opened = await within(
-    clock,
-    OPEN_TIMEOUT_MS,
-    opening.then((note) => ({ note })),
-  );
-  return opened === undefined ? onError(new Error('it does not respond')) : opened.note;
+  return open(owner, onError).catch(onError);
 }
 
 async function open(

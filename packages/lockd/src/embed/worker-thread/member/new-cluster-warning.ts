@@ -29,6 +29,11 @@ export class NewClusterWarning {
     for (const loss of this.lossesOf(cluster)) this.#warn('LOCKD_NEW_CLUSTER', loss);
   }
 
+  /** Lets `onCluster` warn again, because the explanation has changed. */
+  reset(): void {
+    this.#clusterId = undefined;
+  }
+
   /** States what may have been lost, if the instances have lately created this cluster by themselves. */
   lossesOf(cluster: ClusterRecord | null): string[] {
     if (cluster === null) return [];

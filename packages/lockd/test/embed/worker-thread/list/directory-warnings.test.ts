@@ -29,7 +29,12 @@ class Machines {
     this.#running.delete(host);
   }
 
-  async restart(hosts: readonly string[], dataDir: string, disk = 'mounted'): Promise<void> {
+  async restart(
+    hosts: readonly string[],
+    dataDir: string,
+    disk = 'mounted',
+    noteRead = Promise.resolve(),
+  ): Promise<void> {
     for (const host of hosts) this.kill(host);
     for (const host of hosts) {
       const key = `${host} ${dataDir} ${disk}`;
@@ -39,7 +44,10 @@ class Machines {
       const note: Note = { dataDir, uses, hasDataElsewhere, write: async (next) => void this.#notes.set(host, next) };
       const warnings: string[] = [];
       const warn = (code: string, message: string): void => void warnings.push(`${code}: ${message}`);
-      const instance = await this.fleet.startListed(host, ABC, this.#volumes.get(key), { note, warn });
+      const instance = await this.fleet.startListed(host, ABC, this.#volumes.get(key), {
+        note: noteRead.then(() => note),
+        warn,
+      });
       this.#running.set(host, { ...instance, warnings });
     }
   }
@@ -119,7 +127,7 @@ test('after a deploy to all machines at once, and after its rollback, the advice
   const { machines, first } = await Machines.founded();
   await machines.restart(ABC, '/2');
   const second = await machines.healthy();
-  const loss = `^LOCKD_NEW_CLUSTER: .* lacks .*${first.id}, which this instance had in /1. Do not start.*restore`;
+  const loss = `^LOCKD_NEW_CLUSTER: .* lacks .*${first.id}, which [abc]:7101 had in /1. Do not start.*restore`;
   expectWarnings(machines, 'starts in /2 without data', 'stop all instances', loss);
   expect(machines.reports[0]?.warnings).toEqual([expect.not.stringContaining(EXPECTED_AT_FIRST)]);
   await machines.restart(ABC, '/2');
@@ -135,6 +143,30 @@ test('after a deploy to all machines at once, and after its rollback, the advice
   );
 });
 
+test('a note that arrives late delays no founding, and still reports the loss', { tags: 'thorough' }, async () => {
+  const { machines, fleet, first } = await Machines.founded();
+  let arrive = (): void => {};
+  await machines.restart(ABC, '/2', 'mounted', new Promise((resolve) => (arrive = resolve)));
+  await machines.healthy();
+  expectWarnings(machines, 'no cluster exists yet.* in 1[45] s', EXPECTED_AT_FIRST);
+  arrive();
+  await fleet.time.pass(1);
+  expectWarnings(machines, 'starts in /2 without data', `It lacks .*${first.id}`);
+});
+
+test('if two instances without data take the quorum away, their old directories bring it back', {
+  tags: 'thorough',
+}, async () => {
+  const { machines, fleet, first } = await Machines.founded();
+  const names = machines.reports.map(({ name }) => name);
+  await machines.restart(['b', 'c'], '/2');
+  await fleet.time.pass(20_000);
+  expect(machines.reports.map(({ leader }) => leader)).toEqual([null, null, null]);
+  await machines.restart(['b', 'c'], '/1');
+  expect(await machines.healthy()).toEqual(first);
+  expect(machines.reports.map(({ name }) => name)).toEqual(names);
+});
+
 test.each([
   ['was moved', 0, { dataDir: '/2' }],
   ['was moved after its member had left', 0, { dataDir: '/2', name: null }],
@@ -143,13 +175,17 @@ test.each([
   ['belongs to the release before a deleted one', 1, { dataDir: '/2', name: 'a-0' }],
   ['has an earlier cluster', 1, { id: 'unnoted', firstIndex: 1 }],
   ['has a later cluster that was given up', 1, { id: 'stale', firstIndex: 7 }],
-])('a directory that %s causes %i warnings at the start', (_, count, change) => {
+])('a directory that %s causes %i warnings at the start', async (_, count, change) => {
   const last = { id: 'last', firstIndex: 5, dataDir: '/1', name: 'a-1' };
   const { id, firstIndex, name, ...found } = { ...last, hasDataElsewhere: false, ...change };
   const note = { ...found, uses: [last, { ...last, id: 'stale', firstIndex: 7 }], write: async () => {} };
   const codes: string[] = [];
-  const warnings = new DirectoryWarnings(note, { wallMs: () => 0 }, (code) => void codes.push(code));
-  warnings.onStart({ name, cluster: { id, firstIndex, family: 'list', replaces: null } });
+  const warnings = new DirectoryWarnings(
+    'a:7101',
+    { wallMs: () => 0, after: () => () => {} },
+    (code) => void codes.push(code),
+  );
+  await warnings.onStart({ name, cluster: { id, firstIndex, family: 'list', replaces: null } }, Promise.resolve(note));
   expect(codes).toHaveLength(count);
 });
 

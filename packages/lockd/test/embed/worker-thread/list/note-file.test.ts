@@ -15,10 +15,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { openNote } from '../../../../src/embed/worker-thread/list/note-file.ts';
 import { lockdDirectoryIn } from '../../../../src/storage/places.ts';
-import { realClock } from '../../../../src/support/clock.ts';
 import { silentLogger } from '../../../../src/support/log.ts';
-
-const PATIENT = { ...realClock, after: () => () => {} };
 
 function temporaryFolder(): string {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'lockd-note-')));
@@ -27,7 +24,7 @@ function temporaryFolder(): string {
 }
 
 const open = (home: string | undefined, dataDir: string, host = '::1', port = 7101) =>
-  openNote({ home, dataDir, address: { host, port } }, PATIENT, silentLogger);
+  openNote({ home, dataDir, address: { host, port } }, silentLogger);
 
 async function noted() {
   const home = temporaryFolder();
