@@ -63,7 +63,7 @@ export function whyTooLarge(neededBytes: number, reports: readonly Report[]): st
       : `${addressOf(client)} has ${Math.floor(tableBudgetBytes / MIB)} MiB`,
   );
   if (small.length === 0) return undefined;
-  return `the backup was not restored, because it needs ${Math.ceil(neededBytes / MIB)} MiB in the lock table of each instance, but ${shortList(small)}. Restart the application there with --max-old-space-size=${oldSpaceMibFor(HEADROOM * neededBytes)} or more in NODE_OPTIONS, and restore again`;
+  return `the backup was not restored, because it needs ${Math.ceil(neededBytes / MIB)} MiB in the lock table of each instance, but ${shortList(small)}. Set --max-old-space-size=${oldSpaceMibFor(HEADROOM * neededBytes)} or more in NODE_OPTIONS on every machine, also on those that have not started yet. Then restart the running instances, and restore again`;
 }
 
 /**

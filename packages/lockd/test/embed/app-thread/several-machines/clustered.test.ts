@@ -396,6 +396,26 @@ describe('a lost address', () => {
     }
   });
 
+  test.each(['host', 'guest'])(
+    'is found in a list of IP addresses by a %s that starts during the outage',
+    async (role) => {
+      const machine = new FakeMachine();
+      Object.assign(machine.resolver, { isLocal: (host: string) => host === SECOND, sourceOf: async () => SECOND });
+      machine.report = { ...READY, isAddressProven: true };
+      if (role === 'guest') machine.withHostAt(SECOND, { isAddressProven: true });
+      await machine.embed({ peers: [REMOTE, OWN] });
+      await machine.world.pass(3000);
+      const isLocal = vi.fn<(host: string) => boolean>((host) => host !== REMOTE);
+      machine.resolver.isLocal = isLocal;
+      if (role === 'guest') machine.world.remove(SECOND);
+      await machine.world.pass(1000);
+      expect(machine.hosts.at(-1)).toBe(OWN);
+      isLocal.mockClear();
+      await machine.world.pass(5000);
+      expect(isLocal.mock.calls).toEqual([[OWN]]);
+    },
+  );
+
   test('is not given up again for an address that the machine has lost in the meantime', async () => {
     const { machine, setAddresses } = await moved('127.0.1.1');
     for (const hosts of [['192.0.2.21'], [OWN], [SECOND, OWN]]) {
