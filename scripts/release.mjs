@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { readAddresses } from './lib/addresses.mjs';
 import { readJson, root } from './lib/root.mjs';
 import { run } from './lib/run.mjs';
@@ -26,11 +27,14 @@ const dist = join(root, 'dist');
 const archives = join(root, '.tsbuild', 'archives');
 for (const folder of [archives, dist]) rmSync(folder, { recursive: true, force: true });
 await packInto(archives, addresses);
+const contents = () => readdirSync(archives).map((name) => [name, readFileSync(join(archives, name))]);
+const packed = contents();
 
 if ((await run(join(root, '.ci', 'run'), ['--full'], { env: { TESTED_ARCHIVES: archives } })) !== 0)
   fail('.ci/run did not pass');
 if (git('rev-parse', 'HEAD') !== commit || git('status', '--porcelain') !== '')
   fail('the repository changed during the checks: run them again');
+if (!isDeepStrictEqual(contents(), packed)) fail('a test has changed the archives: do not publish them');
 
 cpSync(archives, dist, { recursive: true });
 

@@ -50,7 +50,7 @@ export function oldestAndNewest(versions) {
 }
 
 export function upgradesSince(first) {
-  return firstUnlessFull(releasesSince(first).reverse());
+  return firstUnlessFull(releasesSince(first).toReversed());
 }
 
 export class Release {
