@@ -30,14 +30,18 @@ export interface Blockade {
   readonly forMs: number;
 }
 
-/** What an application sends to the harness, several times a second. */
-export interface Progress {
-  /** Set if this process hosts a node. */
-  node: NodeStatus | undefined;
+/** How far an application's workload has come. */
+export interface WorkProgress {
   /** When it requested the latest lock that it got. */
   servedNs: number;
   /** When it last held a lock for each of the `KINDS_OF_WORK`. */
   readonly workedNs: Record<string, number>;
+}
+
+/** What an application sends to the harness, several times a second. */
+export interface Progress extends WorkProgress {
+  /** Set if this process hosts a node. */
+  node: NodeStatus | undefined;
   /** When its last `Blockade` ended, if that had an effect. */
   unblockedNs: number;
 }

@@ -32,12 +32,16 @@ export class GapCheck {
   readonly ticks = { skipped: 0, silent: 0 };
   readonly #findings = new Findings([]);
   readonly #aftermathNs: number;
-  #timelines = emptyTimelines();
+  readonly #stretch: number;
+  #timelines: Map<string, Timeline>;
   #isInFault = false;
   #disturbedNs = Number.NEGATIVE_INFINITY;
 
-  constructor(aftermathNs: number) {
+  /** `stretch` is that of the workload. */
+  constructor(aftermathNs: number, stretch = 1) {
     this.#aftermathNs = aftermathNs;
+    this.#stretch = stretch;
+    this.#timelines = emptyTimelines(stretch);
   }
 
   add(entry: Stamped): void {
@@ -71,7 +75,7 @@ export class GapCheck {
   #endTimelines(): void {
     for (const [name, timeline] of this.#timelines)
       while (timeline.starts.length > 1) this.#judgeFirstGap(name, timeline, true);
-    this.#timelines = emptyTimelines();
+    this.#timelines = emptyTimelines(this.#stretch);
   }
 
   /** `mayLackRecords`: a probe may not have copied them, so only a gap that needs a warning can be judged. */
@@ -102,6 +106,8 @@ function longestPartMs({ atNs, resumedNs }: Start, after: Start): number {
   return Math.max(...[...resumedNs, after.atNs].map((endNs, at) => endNs - (resumedNs[at - 1] ?? atNs))) / 1e6;
 }
 
-function emptyTimelines(): Map<string, Timeline> {
-  return new Map(SCHEDULES.map(({ name, everyMs }) => [name, { everyMs, starts: [], reported: [], warnedNs: 0 }]));
+function emptyTimelines(stretch: number): Map<string, Timeline> {
+  return new Map(
+    SCHEDULES.map(({ name, everyMs }) => [name, { everyMs: stretch * everyMs, starts: [], reported: [], warnedNs: 0 }]),
+  );
 }

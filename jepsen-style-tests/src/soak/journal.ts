@@ -70,9 +70,14 @@ export function openJournal(path: string, name: string): Journal {
   return (entry) => void writeSync(file, `\n${JSON.stringify({ atNs: monotonicNs(), by, ...entry })}`);
 }
 
+export function messageOf(source: 'error' | 'onError' | 'warning', error: unknown): Entry {
+  const { code, name, message } = error as NodeJS.ErrnoException;
+  return { type: 'message', kind: `${source} ${code ?? name}`, text: message };
+}
+
 /** The name that a process shares with its predecessors. */
 export function nameOf(by: string): string {
-  return by.slice(0, by.indexOf('.'));
+  return by.replace(/\..*/, '');
 }
 
 export async function* readJournal(path: string): AsyncGenerator<Stamped> {
