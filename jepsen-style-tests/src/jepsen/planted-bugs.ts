@@ -1,3 +1,4 @@
+import { LIMIT_TOO_HIGH, TICK_DROPPED } from '../sim/planted/bugs/applications.ts';
 import { RESERVED_FOR_TOO_LONG } from '../sim/planted/bugs/leases.ts';
 import { THEFT_NOT_TOLD } from '../sim/planted/bugs/sdk.ts';
 import type { Edit } from '../sim/planted/edit.ts';
@@ -107,19 +108,7 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
   },
   { ...RESERVED_FOR_TOO_LONG, check: 'expiry upper bound', faults: ['none'], seconds: 20 },
   { ...THEFT_NOT_TOLD, check: 'stolen and told', faults: ['none'], seconds: 20 },
-  {
-    name: 'limit-too-high',
-    what: 'a semaphore requests one permit more than its limit',
-    edits: [
-      {
-        module: 'client/dist/api/semaphore',
-        find: '{ permits: this.#limit }',
-        replace: '{ permits: this.#limit + 1 }',
-      },
-    ],
-    check: 'linearizability',
-    ...IN_APPLICATIONS,
-  },
+  { ...LIMIT_TOO_HIGH, check: 'linearizability', ...IN_APPLICATIONS },
   {
     name: 'token-wraps',
     what: 'a lock has only the last seven bits of its fencing token',
@@ -146,19 +135,7 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
     check: 'no job repeated',
     ...IN_APPLICATIONS,
   },
-  {
-    name: 'tick-dropped',
-    what: 'some ticks are neither run nor recorded',
-    edits: [
-      {
-        module: `${SCHEDULE}/plan`,
-        find: 'if (scheduledAt === undefined)',
-        replace: 'if (scheduledAt === undefined || scheduledAt % 6000 === 0)',
-      },
-    ],
-    check: 'no tick lost',
-    ...IN_APPLICATIONS,
-  },
+  { ...TICK_DROPPED, check: 'no tick lost', ...IN_APPLICATIONS },
   {
     name: 'pause-not-reserved',
     what: 'pauseSchedule resolves without reserving the lock',

@@ -6,14 +6,14 @@ import { simulate } from '../support/sim-cli.ts';
 describe('a bug planted in the shipped code', () => {
   test.concurrent.each(PLANTED_BUGS)(
     'the simulator detects the deliberately injected bug $name ($what)',
-    async ({ name, shownBy: { seed } }) => {
+    async ({ name, shownBy: { seed, promise = '' } }) => {
       const planted = ['--planted', name];
       const first = await simulate(...planted);
       // Any code change can alter a seed's run, so try the following seeds if the recorded seed no longer exposes the
       // bug.
       const next = [`${seed + 1}..${seed + SEEDS_ON}`, '--jobs', '1', '--shrink-seconds', '0'];
       const { code, output } = first.code === 0 ? await simulate(...planted, '--seeds', ...next) : first;
-      expect(output).toMatch(/^FAIL /m);
+      expect(output).toContain(`\nFAIL ${promise}`);
       expect(output).toMatch(
         new RegExp(
           `^ {2}replay: npm run sim -- --seed \\d+ --world \\w+( --fault '[^']+')*( --until \\d+)? --planted ${name} --trace`,

@@ -1,14 +1,28 @@
-import { type HeldLock, type LockClient, LockdError } from '@lockd/client';
-import { EMBEDDING, type EmbedHooks } from '@lockd/client/node';
+import { type ConnectOptions, type HeldLock, type LockClient, LockdError } from '@lockd/client';
 import { type Chance, SimulatedProcess } from '@lockd/raft/testing';
-import { simulatedTransport } from 'lockd/service';
-import { Clustered, type ClusterPeers, type Election, type HostedInstance, type Machine } from 'lockd/simulator';
-import { connectSimulated } from '../service/connect-simulated.ts';
+import type { EmbeddedClient } from 'lockd';
+import { clientRandom, simulatedTransport } from 'lockd/service';
+import {
+  Clustered,
+  type ClusterPeers,
+  connectTo,
+  type Election,
+  type HostedInstance,
+  type Machine,
+  referenceInstance,
+} from 'lockd/simulator';
+import type { Journal } from '../../soak/journal.ts';
 import { workloadTime } from '../service/workload-time.ts';
 import { dialerOf, POD_TTL_MS, PORT, type PodSetup, type Surroundings } from './context.ts';
 
 /** How long the completion of a `once` job is remembered. This is longer than any simulated run. */
 const KEEP_MS = 3_600_000;
+/** A larger fleet requests the common lock only as often as this many processes do. */
+const MAX_RIVALS = 6;
+/** The waits of a shutdown. Their sum is well below the handover's timeout, so that scenarios can detect that one. */
+const SHUTDOWN_MS = { requests: 1000, drain: 2000, release: 2000 };
+
+type Clock = ReturnType<typeof dialerOf>['clock'];
 
 /** The machine as one of its processes sees it. */
 interface Host extends Pick<Machine, 'startInstance' | 'readDirectoryId'> {
@@ -18,7 +32,7 @@ interface Host extends Pick<Machine, 'startInstance' | 'readDirectoryId'> {
   exit(how: string): void;
 }
 
-/** One process of a simulated application that embeds lockd and competes for one lock. */
+/** One process of a simulated application that embeds lockd. It competes for one lock, and may get more from `Workloads`. */
 export class Application {
   readonly process: SimulatedProcess;
   grants = 0;
@@ -34,14 +48,17 @@ export class Application {
   readonly #context: Surroundings;
   readonly #chance: Chance;
   readonly #host: Host;
-  #instance: Clustered | undefined;
-  #client: LockClient | undefined;
+  readonly #name: string;
+  #client: EmbeddedClient | undefined;
+  /** The latest session, even if it has ended. */
+  #lastSession = 0;
 
   constructor(setup: PodSetup, context: Surroundings, chance: Chance, host: Host) {
     this.#setup = setup;
     this.#context = context;
     this.#chance = chance;
     this.#host = host;
+    this.#name = context.workloads.newName(setup.host);
     this.process = new SimulatedProcess(setup.host, context.world, { originMs: chance.below(1_000_000), ratePpm: 0 });
     if (setup.hasLockd !== false) this.#inMs(chance.between(1, 300), () => this.#run());
   }
@@ -57,7 +74,7 @@ export class Application {
 
   /** Calls `cluster.leave()`, and continues using locks. */
   leave(): void {
-    this.#inMs(0, async () => this.#instance?.requestLeave(this.handoverMs, () => true));
+    this.#inMs(0, async () => this.#client?.cluster.leave({ handover: this.handoverMs }));
   }
 
   /** Calls `close()`, and exits. */
@@ -65,11 +82,7 @@ export class Application {
     if (this.isClosing) return;
     this.isClosing = true;
     this.#inMs(0, async () => {
-      const instance = this.#instance;
-      instance?.leave(this.handoverMs);
-      await this.#client?.close();
-      if (this.#socket !== undefined) this.#setup.volume.sockets.remove(this.#socket);
-      await instance?.stop();
+      if (this.#client !== undefined) await this.#shutDown(this.#client);
       this.#host.exit('exits');
     });
   }
@@ -90,6 +103,26 @@ export class Application {
     };
     this.#inMs(0, attempt);
   }
+
+  /** Half of the time, this is the handler of the guides. Otherwise `close()` has to start the handover itself. */
+  async #shutDown(client: EmbeddedClient): Promise<void> {
+    const { world, workloads } = this.#context;
+    const handover = this.handoverMs;
+    const requests = workloads.remove(this.process);
+    if (this.#chance.oneIn(2)) {
+      void client.cluster.leave({ handover });
+      await Promise.race([requests, workloadTime(world, this.process, () => 1).sleep(SHUTDOWN_MS.requests)]);
+    }
+    // The drain would wait for this lock.
+    void this.ownLock?.release();
+    await client.close({ drain: SHUTDOWN_MS.drain, handover });
+    this.#journal({ type: 'closed' });
+  }
+
+  readonly #journal: Journal = (entry) => {
+    this.#lastSession = this.session || this.#lastSession;
+    if (this.process.isAlive) this.#context.workloads.checks.add(this.#name, this.#lastSession, entry);
+  };
 
   #inMs(delayMs: number, work: () => Promise<void>): void {
     const { world } = this.#context;
@@ -115,14 +148,10 @@ export class Application {
       node: { failureDomain: undefined, minVoters },
       autoInit: autoInit === true || undefined,
     };
-    this.#instance = await Clustered.start(settings, peers, this.#machine());
-    const { transport } = this.#instance.target;
-    const context = { ...this.#context, ttlMs: POD_TTL_MS, endpoints: transport.defaults?.endpoints ?? [] };
+    const machine = this.#machine();
+    const reference = await referenceInstance(settings, () => Clustered.start(settings, peers, machine), new Map());
     try {
-      const options = { transport, background: startup !== 'session' };
-      const hooks = this.#openLife();
-      const call = { name: 'embed', embedding: transport[EMBEDDING], ...(hooks && { hooks }) };
-      this.#client = await connectSimulated(host, this.process, context, this.#chance, options, call);
+      this.#client = await this.#connect(reference, machine.clock);
       if (startup === 'lock') await this.#client.withLock('migrations', () => {});
     } catch (error) {
       if (!(error instanceof LockdError)) throw error;
@@ -133,15 +162,34 @@ export class Application {
     await this.#work(this.#client);
   }
 
-  #openLife(): EmbedHooks | undefined {
-    const { lives } = this.#context;
-    if (!lives.areStated) return undefined;
-    this.#socket = String(++lives.count).padStart(8, '0');
-    const life = this.#setup.volume.sockets.open(this.#socket, this.process);
-    return { life, onSchedule() {}, close: (options, closeClient) => closeClient(options) };
+  #connect(reference: Parameters<typeof connectTo>[0], clock: Clock): Promise<EmbeddedClient> {
+    const { workloads } = this.#context;
+    const wallMs = (): number => {
+      workloads.running = this.#journal;
+      return clock.wallMs();
+    };
+    const session: ConnectOptions = {
+      clock: { ...clock, now: () => ({ monotonicMs: this.process.nowMs(), wallMs: wallMs() }) },
+      random: clientRandom(this.#chance),
+      sessionTtl: POD_TTL_MS,
+      releaseTimeout: SHUTDOWN_MS.release,
+      background: this.#setup.startup !== 'session',
+      trackHolding: workloads.tracksHolding,
+    };
+    const parts = { log: undefined, life: this.#openLife(), onClosed() {} };
+    return connectTo(reference, session, parts, { ...clock, wallMs });
   }
 
-  #machine(): Machine {
+  #openLife(): Parameters<typeof connectTo>[2]['life'] {
+    const { lives } = this.#context;
+    const { sockets } = this.#setup.volume;
+    if (!lives.areStated) return undefined;
+    const name = String(++lives.count).padStart(8, '0');
+    this.#socket = name;
+    return { text: sockets.open(name, this.process), close: () => sockets.remove(name) };
+  }
+
+  #machine(): Machine & { readonly clock: Clock } {
     const { host, inPod } = this.#setup;
     const { internet } = this.#context;
     const party = { host, process: this.process, usesPromises: true };
@@ -157,7 +205,7 @@ export class Application {
       warnAtExit: () => () => {},
       warn: (code, message) => {
         this.#context.counters.add(code);
-        this.#context.trace.event(this.#context.world.nowUs, host, 'warns', () => message);
+        this.#journal({ type: 'message', kind: `warning ${code}`, text: message });
       },
     };
   }
@@ -192,7 +240,7 @@ export class Application {
   }
 
   async #work(client: LockClient): Promise<void> {
-    const { world, history } = this.#context;
+    const { world, history, workloads } = this.#context;
     const { host } = this.#setup;
     const chance = this.#chance;
     const time = workloadTime(world, this.process, () => 1);
@@ -211,6 +259,7 @@ export class Application {
       });
       if (ran) history.jobDone(key, token);
     };
+    let isOffered = false;
     while (!this.isClosing) {
       try {
         if (this.#socket !== undefined && this.ownLock?.held !== true)
@@ -221,7 +270,11 @@ export class Application {
         if (!(error instanceof LockdError)) throw error;
         this.lastError = error.message;
       }
-      await time.sleep(chance.between(500, 2500));
+      if (!isOffered && this.hasSession && !this.isClosing) {
+        isOffered = true;
+        workloads.add({ name: this.#name, process: this.process, client, journal: this.#journal });
+      }
+      await time.sleep(chance.between(500, 2500) * Math.max(1, workloads.size / MAX_RIVALS));
     }
   }
 }

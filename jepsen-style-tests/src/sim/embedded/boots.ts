@@ -136,6 +136,7 @@ export const BOOT_SCENARIOS: Readonly<Record<string, Scenario>> = {
         await fleet.until('a session', 10_000, () => next.hasSession);
         if (chance.oneIn(2)) old.close();
         else pod.endProcess(old, 'is killed');
+        await fleet.until('the drain to end', 6000, () => !old.process.isAlive);
         await fleet.until('the takeover', 5000, () => pod.controller !== undefined && pod.thread?.owner !== old);
         await fleet.heal();
         expectThat(pod.volume.record?.name === name, 'a machine keeps its member when a process ends');

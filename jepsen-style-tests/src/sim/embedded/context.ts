@@ -10,6 +10,7 @@ import type { History } from './history.ts';
 import type { Judge } from './judge.ts';
 import type { Network } from './network.ts';
 import type { Volume } from './volume.ts';
+import type { Workloads } from './workloads.ts';
 
 /**
  * The instances' session TTL. It is short, so that the lock of a killed instance does not block the others for long.
@@ -22,6 +23,7 @@ export interface Surroundings extends RunParts {
   readonly dns: Dns;
   readonly judge: Judge;
   readonly history: History;
+  readonly workloads: Workloads;
   /** The size of the lock table, as the time that a leader needs to copy it to one member. */
   readonly table: { copyMs: number };
   /** Whether processes start with `onCrash: 'release'`, and how many have. */

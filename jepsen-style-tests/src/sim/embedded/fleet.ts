@@ -1,8 +1,9 @@
 import type { NodeId } from '@lockd/raft';
 import { Chance, type World } from '@lockd/raft/testing';
+import type { Cause } from '../../soak/journal.ts';
 import type { RunParts } from '../world/run.ts';
 import { Violation } from '../world/violation.ts';
-import type { PodSetup } from './context.ts';
+import { POD_TTL_MS, type PodSetup } from './context.ts';
 import { Dns } from './dns.ts';
 import { History } from './history.ts';
 import { Judge } from './judge.ts';
@@ -12,6 +13,7 @@ import { Pod, type PodContext } from './pod.ts';
 import { SplitMonitor } from './splits.ts';
 import { Volume } from './volume.ts';
 import { Witness } from './witness.ts';
+import { Workloads } from './workloads.ts';
 
 /** The polling interval of `within()`, which grows from `min` to `max` as the wait goes on. */
 const STEP_MS = { min: 25, max: 200 };
@@ -21,6 +23,8 @@ const STEP_MS = { min: 25, max: 200 };
  */
 const WITNESS_TTL_MS = 45_000;
 const HEAL_MS = 25_000;
+/** Outlasts two pauses of a schedule, and its next tick. */
+const WORK_MS = 120_000;
 
 /** Values of `failureDomain`. The first three of each list are in different zones. */
 export const TOPOLOGIES = {
@@ -46,6 +50,8 @@ export interface Scenario<Subject extends Fleet = Fleet> {
   readonly maxGapMs?: number;
   /** Set if held locks may be lost, because the cluster may be replaced or be down for longer than a session TTL. */
   readonly mayLoseLocks?: true;
+  /** What explains the applications' errors, warnings and dropped ticks. Undefined if the faults may cause any. */
+  readonly causes?: readonly Cause[];
   readonly run: (fleet: Subject) => Promise<void>;
 }
 
@@ -87,10 +93,12 @@ export class Fleet {
       dns: new Dns(world, chance.split('dns'), counters),
       judge,
       history: new History(judge, counters),
+      workloads: new Workloads(seed, { ...parts, judge }, POD_TTL_MS),
       table: { copyMs: 0 },
       lives: { areStated: false, count: 0 },
       onFirstAnswer: (pod) => splits.onFirstAnswer(pod),
       onExit: (pod) => {
+        this.#checkHandover(pod);
         this.#freeHosts.push(pod.host);
         internet.blockedPeerPorts.delete(pod.host);
         this.#publish(this.pods.filter((other) => other !== pod));
@@ -197,6 +205,17 @@ export class Fleet {
     );
   }
 
+  /** Waits until every kind of work has been done again, and a probe has then copied the records to the journal. */
+  async expectWork(): Promise<void> {
+    const { workloads } = this.context;
+    const { nowUs } = this.world;
+    if (!(await this.within(WORK_MS, () => workloads.lackingSince(nowUs).length === 0)))
+      throw new Violation('recovery', `nobody held ${workloads.lackingSince(nowUs).join(' or ')} for ${WORK_MS} ms`);
+    const workedNs = 1000 * this.world.nowUs;
+    await this.until('a probe', WORK_MS, () => workloads.progress.servedNs > workedNs);
+    await this.pass(100);
+  }
+
   pass(ms: number): Promise<void> {
     return this.world.run(this.world.nowUs + 1000 * ms);
   }
@@ -219,6 +238,14 @@ export class Fleet {
       (pod) => `${pod.host}${this.voters.includes(pod) ? ', a voter,' : ''} is ${pod.state} (${pod.reason ?? '-'})`,
     );
     throw new Violation('no progress', `waited ${limitMs} ms for ${what}: ${states.join('; ')}`);
+  }
+
+  #checkHandover(pod: Pod): void {
+    const { workloads, judge } = this.context;
+    if (!workloads.checks.isOrderly || !this.voters.includes(pod)) return;
+    const staying = this.pods.filter((other) => other !== pod && !other.isStopping && other.state === 'ready');
+    if (staying.length >= 3)
+      judge.fail('close() hands over', `${pod.host} exits as a voter, although ${staying.length} ready instances stay`);
   }
 
   #publish(pods: Pod[]): void {

@@ -62,6 +62,8 @@ export class Judge {
    * equal, so only the corruption check finds the members of the other side.
    */
   hasTwinEntries = false;
+  /** Whether `isForked` has ever been true. */
+  hasForked = false;
   awaitsCorruptionCheck = false;
   /** The state that `lockd init --from` is restoring. */
   backup: Cluster['source'];
@@ -172,6 +174,7 @@ export class Judge {
     if (mayVoteTwice) this.#forkEntries ??= new Map();
     if (!this.#isForked) this.#parts.counters.add('copy could not detect its original');
     this.#isForked = true;
+    this.hasForked = true;
   }
 
   /** Resumes the safety checks after a split brain, starting from the state of the one remaining leader. */

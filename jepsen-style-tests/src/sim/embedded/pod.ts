@@ -128,10 +128,11 @@ export class Pod {
 
   endProcess(application: Application, how: string, isDark = false): void {
     if (!application.process.isAlive) return;
-    const { internet, onExit } = this.#context;
+    const { internet, workloads, onExit } = this.#context;
     this.#log(how);
     this.applications = this.applications.filter((other) => other !== application);
     application.process.die();
+    void workloads.remove(application.process);
     internet.ended(application.process, isDark ? 'dark' : 'closed');
     if (this.thread?.owner === application) this.#endThread(this.thread, isDark);
     if (this.isAlive) return;

@@ -190,6 +190,7 @@ export const RESTART_SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   'minVoters: blue-green deploy': {
     instances: 3,
+    causes: ['stop'],
     maxGapMs: 500,
     run: withOption(async (fleet) => {
       const blue = fleet.pods;

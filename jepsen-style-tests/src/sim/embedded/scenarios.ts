@@ -11,6 +11,7 @@ import type { Pod } from './pod.ts';
 import { RESTART_SCENARIOS } from './restarts.ts';
 import { ROLLOUT_SCENARIOS } from './rollouts.ts';
 import { SLOWNESS_SCENARIOS } from './slowness.ts';
+import { TICK_SCENARIOS } from './ticks.ts';
 import type { Volume } from './volume.ts';
 
 /** The ways in which a run bootstraps its initial cluster of three instances. */
@@ -44,6 +45,7 @@ export const BEGINNINGS: Readonly<Record<string, (fleet: Fleet) => Promise<void>
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'rolling deploy with surge': {
     instances: 3,
+    causes: ['stop'],
     maxGapMs: 300,
     async run(fleet) {
       for (const old of fleet.chance.sample(fleet.pods, 3)) {
@@ -55,6 +57,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   'rolling deploy without surge': {
     instances: 3,
+    causes: ['stop'],
     maxGapMs: 300,
     async run(fleet) {
       for (const old of fleet.chance.sample(fleet.pods, 3)) {
@@ -66,6 +69,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   'scale 3 to 12 to 3': {
     instances: 3,
+    causes: ['stop'],
     maxGapMs: 500,
     async run(fleet) {
       await fleet.scaleTo(12);
@@ -76,6 +80,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   'scale 3 to 1 to 3': {
     instances: 3,
+    causes: ['stop'],
     maxGapMs: 500,
     async run(fleet) {
       await fleet.scaleTo(1);
@@ -241,11 +246,12 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
         const fault =
           pod === undefined
             ? 'start'
-            : chance.pick(['start', 'start', 'leave', 'leave', 'kill', 'stall', 'cut', 'mend']);
+            : chance.pick(['start', 'start', 'leave', 'leave', 'kill', 'stall', 'fill', 'cut', 'mend']);
         if (fault === 'start') all.push(fleet.start({ volume: chance.oneIn(2) ? unusedVolumes(all)[0] : undefined }));
         else if (fault === 'leave' && pod !== undefined) pod.terminate();
         else if (fault === 'kill') pod?.kill();
         else if (fault === 'stall') pod?.stall(1000 * chance.between(100, 7000));
+        else if (fault === 'fill') pod?.volume.fillPool(chance.between(100, 7000));
         else if (fault === 'cut') for (const { host } of others) context.internet.cut(pod?.host ?? '', host);
         else if (fault === 'mend') context.internet.mendAll();
         await fleet.pass(chance.pick([10, 200, 1100, 2500]));
@@ -285,6 +291,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...BOOT_SCENARIOS,
   ...RESTART_SCENARIOS,
   ...SLOWNESS_SCENARIOS,
+  ...TICK_SCENARIOS,
   ...FULL_CLUSTER_SCENARIOS,
 };
 

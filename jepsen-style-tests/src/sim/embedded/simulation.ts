@@ -33,7 +33,7 @@ export function runOf<Subject extends Fleet>(
   scenarios: Readonly<Record<string, Scenario<Subject>>>,
   count: number,
 ): Run {
-  const { world, trace, counters } = fleet.context;
+  const { world, trace, counters, workloads } = fleet.context;
   const chance = fleet.chance.split('scenarios');
   const choices = <Value>(table: Readonly<Record<string, Value>>): [string, Value][] => {
     const asked = Object.entries(table).filter(([name]) => faults.includes(name));
@@ -51,20 +51,27 @@ export function runOf<Subject extends Fleet>(
       await begin(fleet);
       fleet.witness.start();
       await fleet.heal();
+      workloads.begin();
       let left = choices(scenarios);
       for (let played = 0; played < count && left.length > 0; played++) {
         const [next, scenario] = chance.pick(
           left.flatMap((entry) => Array.from({ length: entry[1].weight ?? 1 }, () => entry)),
         );
         left = left.filter(([other]) => other !== next);
+        workloads.checks.expect(scenario.causes);
         await fleet.scaleTo(scenario.instances ?? fleet.pods.length);
         announce(next);
         await play(fleet, scenario);
         await keepOneProcess(fleet);
       }
     },
-    conclude: async () => {},
+    async conclude() {
+      // In the other seeds, the wait for the next ticks would be a large part of the run.
+      if (workloads.isBusy) await fleet.expectWork();
+      workloads.checks.finish();
+    },
     abandon() {
+      workloads.end();
       fleet.witness.finish();
       for (const { applications, thread } of fleet.pods)
         for (const each of [...applications, thread]) each?.process.die();
@@ -83,6 +90,7 @@ async function play<Subject extends Fleet>(
   await fleet.pass(100);
   const { anchor } = witness;
   witness.longestMs = 0;
+  fleet.context.workloads.startLanes();
   await run(fleet);
   await fleet.heal();
   if (mayLoseLocks !== true && anchor?.held !== true)

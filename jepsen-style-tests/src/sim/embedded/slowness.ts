@@ -118,6 +118,17 @@ export const SLOWNESS_SCENARIOS: Readonly<Record<string, Scenario>> = {
         await stallAll(fleet);
       }),
   },
+
+  'the thread pools are full': {
+    instances: 3,
+    run: (fleet) =>
+      keepingSessions(fleet, async () => {
+        const { chance, pods } = fleet;
+        const fullMs = chance.between(6000, 20_000);
+        for (const pod of chance.sample(pods, chance.between(1, 3))) pod.volume.fillPool(fullMs);
+        await fleet.pass(fullMs);
+      }),
+  },
 };
 
 function leaderOf(fleet: Fleet): Pod {

@@ -168,6 +168,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
 
   'the API is down': {
     instances: 3,
+    causes: ['stop'],
     maxGapMs: 300,
     async run(deployment) {
       deployment.api.isDown = true;
@@ -306,6 +307,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario<Deployment>>> = {
 
   'the label changes': {
     instances: 3,
+    causes: ['stop'],
     async run(deployment) {
       deployment.strategy = deployment.chance.pick([1, 3]);
       const { label } = deployment.template;

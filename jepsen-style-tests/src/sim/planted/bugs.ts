@@ -1,3 +1,4 @@
+import { APPLICATION_BUGS } from './bugs/applications.ts';
 import { AUTOPILOT_BUGS } from './bugs/autopilot.ts';
 import { DISCOVERY_BUGS } from './bugs/discovery.ts';
 import { DISKS_BUGS } from './bugs/disks.ts';
@@ -33,6 +34,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...AUTOPILOT_BUGS,
   ...DISCOVERY_BUGS,
   ...KUBERNETES_BUGS,
+  ...APPLICATION_BUGS,
 ];
 
 export function bugNamed(name: string | undefined): PlantedBug | undefined {

@@ -24,4 +24,6 @@ export interface Showing {
   readonly faults?: readonly string[];
   /** Limits that omit the parts of the run that are not needed to expose the bug. */
   readonly limits?: Limits;
+  /** The check that must fail. Default: any. */
+  readonly promise?: string;
 }

@@ -1,5 +1,4 @@
-import type { ConnectOptions, LockClient } from '@lockd/client';
-import { connectFor, type EmbedCall } from '@lockd/client/for-embed';
+import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import type { Chance, SimulatedProcess, World } from '@lockd/raft/testing';
 import { ClientClock, clientRandom, type Internet, simulatedTransport } from 'lockd/service';
 
@@ -17,9 +16,8 @@ export function connectSimulated(
   { world, internet, ttlMs, endpoints }: ClientContext,
   chance: Chance,
   options: ConnectOptions,
-  call?: EmbedCall,
 ): Promise<LockClient> {
-  return connectFor(call, {
+  return connect({
     endpoints,
     transport: simulatedTransport(
       internet,

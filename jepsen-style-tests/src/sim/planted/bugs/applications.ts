@@ -1,0 +1,53 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+/** The tests with real processes inject this bug and the next one too. */
+export const LIMIT_TOO_HIGH: PlantedBug = {
+  name: 'limit-too-high',
+  what: 'a semaphore requests one permit more than its limit',
+  edits: [
+    { module: 'client/dist/api/semaphore', find: '{ permits: this.#limit }', replace: '{ permits: this.#limit + 1 }' },
+  ],
+  shownBy: { world: 'kubernetes', seed: 1, faults: ['first install', 'the API is down'], promise: 'linearizability' },
+};
+
+export const TICK_DROPPED: PlantedBug = {
+  name: 'tick-dropped',
+  what: 'some ticks are neither run nor recorded',
+  edits: [
+    {
+      module: 'client/dist/api/schedule/plan',
+      find: 'if (scheduledAt === undefined)',
+      replace: 'if (scheduledAt === undefined || (scheduledAt / (times.next(scheduledAt) - scheduledAt)) % 2 === 0)',
+    },
+  ],
+  shownBy: { world: 'embedded', seed: 1, faults: ['a deploy between ticks'], promise: 'no tick lost' },
+};
+
+/** Bugs that only a whole application shows. */
+export const APPLICATION_BUGS: readonly PlantedBug[] = [
+  LIMIT_TOO_HIGH,
+  TICK_DROPPED,
+  {
+    name: 'gap-not-reported',
+    what: 'no warning names the ticks of a long outage',
+    edits: [{ module: 'client/dist/api/schedule/tick-account', find: 'if (gap !== undefined)', replace: 'if (false)' }],
+    shownBy: {
+      world: 'embedded',
+      seed: 1,
+      faults: ['all instances are down for over a minute'],
+      promise: 'no silent gap',
+    },
+  },
+  {
+    name: 'close-keeps-the-vote',
+    what: 'close() stops a voter without a handover',
+    edits: [
+      {
+        module: 'lockd/dist/embed/embed',
+        find: 'if (bound === undefined) reference.beginRelease(handoverMs);',
+        replace: '',
+      },
+    ],
+    shownBy: { world: 'embedded', seed: 1, faults: ['rolling deploy with surge'], promise: 'close() hands over' },
+  },
+];
