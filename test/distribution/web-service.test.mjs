@@ -11,11 +11,12 @@ import { installedServers, startServer } from '../../examples/databases/src/serv
 import { execute } from '../../scripts/installs/execute.mjs';
 import { binary, write } from '../../scripts/installs/programs.mjs';
 import { root } from '../../scripts/lib/root.mjs';
-import { jsonLines, lockd, reservePorts, Subprocess, until } from '../../tools/testkit/index.js';
+import { jsonLines, reservePorts, Subprocess, until } from '../../tools/testkit/index.js';
 import { installable } from './archive.ts';
 
 const GUIDE = readFileSync(join(root, 'docs/guides/web-service.md'), 'utf8');
-const TELEMETRY = ['sdk-trace-node@2', 'instrumentation-http@0.223', 'instrumentation-pg@0.76'];
+const MONITORING = readFileSync(join(root, 'docs/operate/monitoring.md'), 'utf8');
+const TELEMETRY = ['api@1.9', 'sdk-trace-node@2', 'instrumentation-http@0.223', 'instrumentation-pg@0.76'];
 const SECRET = 's'.repeat(32);
 const WAIT_MS = 120_000;
 /** The level of pino. */
@@ -30,13 +31,26 @@ let pool;
 const databaseVariables = () => ({ PGHOST: server.socket, PGPORT: '5432', PGUSER: 'postgres', PGDATABASE: 'postgres' });
 const eventually = (what, look) => until(what, look, WAIT_MS, 100);
 
+/** Gives the service its own port and shorter times, and the traces and metrics of the page on monitoring. */
+function instrumented(files) {
+  const shown = (pattern) => pattern.exec(MONITORING)[0];
+  const options = `port: process.env.LOCKS_PORT, sessionTtl: '5s', ${shown(/tracer: \S+/)},`;
+  const route = shown(/^app\.get\('\/metrics'.*\n/m).replace('locks.', 'service.locks.');
+  const service = files['service.ts'].replace('autoInit:', `${options} $&`).replace('0 3 * * *', '*/5 * * * * *');
+  return {
+    ...files,
+    'service.ts': shown(/^import \{ trace .*\n/m) + service,
+    'fastify.ts': shown(/^import \{ register .*\n/m) + files['fastify.ts'].replace('app.get(', `${route}$&`),
+  };
+}
+
 /** One process of the service. It uses `port` for lockd, and `port + 3` for HTTP. */
 class Instance extends Subprocess {
   constructor(framework, port, peers) {
     const env = {
       ...databaseVariables(),
       ...{ HOST: '127.0.0.1', PORT: port + 3, HOME: join(work, String(port)) },
-      ...{ LOCKD_PEERS: peers, LOCKD_SECRET: SECRET, LOCKS_PORT: port, SESSION_TTL: '5s' },
+      ...{ LOCKD_PEERS: peers, LOCKD_SECRET: SECRET, LOCKS_PORT: port },
     };
     const stdio = ['ignore', 'pipe', 'pipe', 'ipc'];
     super(process.execPath, ['--import', './observer.cjs', `${framework}.js`], { cwd: project, env, stdio });
@@ -157,10 +171,13 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
   beforeAll(async () => {
     work = mkdtempSync(join(tmpdir(), 'lockd-service-'));
     const files = [...GUIDE.matchAll(/^```\w+\n\/\/ (\S+)\n(.*?)^```/gms)].map(([, name, text]) => [name, text]);
-    project = write(work, 'service', { ...Object.fromEntries(files), 'package.json': '{ "type": "module" }' });
+    project = write(work, 'service', {
+      ...instrumented(Object.fromEntries(files)),
+      'package.json': '{ "type": "module" }',
+    });
     cpSync(join(import.meta.dirname, 'web-service-observer.cjs'), join(project, 'observer.cjs'));
     const libraries = [...GUIDE.matchAll(/^npm install (?:-D )?(.*)/gm)].flatMap(([, names]) => names.split(' '));
-    const telemetry = TELEMETRY.map((name) => `@opentelemetry/${name}`);
+    const telemetry = ['prom-client@15', ...TELEMETRY.map((name) => `@opentelemetry/${name}`)];
     await execute(
       'npm',
       ['install', '--no-audit', '--ignore-scripts', installable, ...libraries, ...telemetry],
@@ -188,15 +205,13 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     const first = await reservePorts(103);
     const peers = [0, 1, 2].map((index) => `127.0.0.1:${first + index}`).join();
     const start = (index) => new Instance('fastify', first + index, peers);
-    const instances = [0, 1, 2].map(start);
+    const instances = [0, 1].map(start);
     await Promise.all(instances.map(({ ready }) => ready()));
     const refused = await instances[0].credit('shared');
     expect(refused.status).toBe(503);
     expect(await instances[0].metrics()).toContain('lockd_instance_state{state="uninitialized"} 1');
-    await eventually('the advice', () =>
-      instances[0].log.some(({ level, code, msg }) => level === WARN && code && msg.includes('lockd init')),
-    );
-    expect(await lockd('init', '--peers', peers, '--secret', SECRET)).toMatchObject({ code: 0 });
+    instances.push(start(2));
+    await instances[0].logged('LOCKD_NEW_CLUSTER');
     await untilHealthy(instances);
     const customers = startCustomers(instances);
     await customers.progress();
@@ -248,14 +263,15 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     ['express', ['Service Unavailable', 'Internal Server Error']],
     ['hono', ['', '']],
   ])('with %s, the service works, hides its errors, and stops', { tags: 'full' }, async ([framework, texts]) => {
-    const port = await reservePorts(101);
-    const instance = new Instance(framework, port, `127.0.0.1:${port}`);
+    const port = await reservePorts(103);
+    const alone = new Instance(framework, port, [0, 1, 2].map((index) => `127.0.0.1:${port + index}`).join());
+    await alone.ready();
+    expect(await alone.credit(framework)).toEqual({ status: 503, text: texts[0] });
+    expect(await alone.shutDown()).toBe(0);
+    const instance = new Instance(framework, port, 'this-machine');
     await instance.ready();
-    expect(await instance.credit(framework)).toEqual({ status: 503, text: texts[0] });
     expect(await instance.credit('too-long'.repeat(200))).toEqual({ status: 500, text: texts[1] });
-    expect(await lockd('init', '--peers', `127.0.0.1:${port}`, '--secret', SECRET)).toMatchObject({ code: 0 });
     await eventually('a credit', async () => (await instance.credit(framework)).text === '{"balance":1}');
-    expect(await instance.metrics()).toContain('\nlockd_raft_is_leader 1\n');
     expect(await instance.shutDown()).toBe(0);
   });
 });
