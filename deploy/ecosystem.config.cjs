@@ -1,11 +1,11 @@
 // Runs an application that calls embed() under PM2, such as examples/web-shop/server.js.
 //
 // One machine:      LOCKD_PEERS=this-machine pm2 start ecosystem.config.cjs
-// Several machines: set LOCKD_PEERS to their addresses and LOCKD_SECRET, start PM2 on each, and run `lockd init` once.
+// Several machines: set LOCKD_PEERS to their addresses and LOCKD_SECRET, and start PM2 on each.
 //                   Reload one machine at a time.
 //
 // The application must:
-// - pass `minVoters: 3` to embed() if it runs on three or more machines;
+// - pass `autoInit: true` to embed() on three or more machines. Without it, run `lockd init` once;
 // - call process.send('ready') after `await locks.cluster.settled()`;
 // - run the handler of docs/guides/shutdown.md on SIGINT.
 module.exports = {

@@ -26,7 +26,7 @@ const DESCRIPTIONS = {
   ],
   LOCKD_SELF_DEADLOCK: [
     'The caller already holds the name, and would wait for itself.',
-    'Release the lock first, or use [re-entry](../guides/locks.md#re-entry).',
+    'Share the lock with [`reentrant: lock`](../guides/locks.md#re-entry), or release it first.',
   ],
   LOCKD_DEADLOCK: [
     'Several callers have waited for each other for 3 s, and this was the newest of their requests.',
