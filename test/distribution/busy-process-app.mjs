@@ -15,7 +15,9 @@ process.on('warning', ({ code }) => seen.warnings.push(code));
 process.on('disconnect', () => process.exit());
 
 let isServing = false;
+const links = new Set();
 function note(message, fields) {
+  if (message === 'connected to a peer') links.add(fields.peer);
   if (fields?.role !== undefined && fields.term !== undefined) isServing = message === 'serving as leader';
 }
 const log = { debug: note, info: note, warn: note, error: note };
@@ -55,11 +57,19 @@ const commands = {
         .catch(({ message }) => seen.errors.push(message));
     }, 500);
   },
+  links: () => links.size,
   leads: () => isServing,
   async fill(ms, afterMs = 0) {
     await sleep(afterMs);
     await backlog(ms, task);
   },
+  /** Fills the pool for the rest of the process's life. */
+  block() {
+    for (let count = 0; count < THREADS; count++) read(pipe, Buffer.alloc(1), 0, 1, null, () => {});
+  },
+  runsOnce: async () => (await locks.once('migration', { key: 'first', keep: '1h' }, () => {})).ran,
+  state: async () => (await locks.cluster.status()).state,
+  close: () => locks.close(),
   kill() {
     setImmediate(() => process.kill(process.pid, 'SIGKILL'));
   },

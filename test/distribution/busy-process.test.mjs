@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Release, reservePorts, Subprocess, until } from '../../tools/testkit/index.js';
@@ -15,6 +16,7 @@ const APP = fileURLToPath(new URL('busy-process-app.mjs', import.meta.url));
 const HANG_MS = 240_000;
 /** The simulator covers these cases in every run. */
 const FULL = { tags: 'full' };
+const SECRET = '6f1c9a0be3d74258'.repeat(4);
 
 let work;
 
@@ -53,10 +55,12 @@ async function working(apps, voters) {
   return apps;
 }
 
+const peersFrom = (port, length) => Array.from({ length }, (_, at) => `127.0.0.1:${port + at}`);
+
 async function threeVoters(context, more, lastEntry) {
-  const port = await reservePorts(103);
-  const peers = [0, 1, 2].map((at) => `127.0.0.1:${port + at}`);
-  const shared = { peers, secret: '6f1c9a0be3d74258'.repeat(4), minVoters: 3, ...more };
+  const port = more?.port ?? (await reservePorts(103));
+  const peers = peersFrom(port, 3);
+  const shared = { peers, secret: SECRET, minVoters: 3, ...more };
   const apps = [];
   for (const at of peers.keys()) {
     const options = { ...shared, port: port + at, dataDir: newFolder() };
@@ -117,6 +121,27 @@ describe.concurrent('busy thread pools', () => {
     await down('kill');
     await leader('fill', 30_000);
     await expectNoLoss([leader, follower]);
+  });
+
+  test("a blue-green deploy beside the leader's full pool keeps the locks and the records", FULL, async (context) => {
+    const port = await reservePorts(106);
+    const [leader, ...followers] = await leaderFirst(await threeVoters(context, { port, minVoters: undefined }));
+    expect(await leader('runsOnce')).toBe(true);
+    await leader('block');
+    const shared = { secret: SECRET, peers: peersFrom(port, 6) };
+    const fresh = await Promise.all(
+      [3, 4, 5].map((at) => start(context, { options: { ...shared, port: port + at, dataDir: newFolder() } })),
+    );
+    // The deploy has no readiness probe. Its 20 s exclude the TLS handshakes, which can take as long on a busy machine.
+    await until('the links', async () => (await inAll(fresh, 'links')).every((count) => count >= 3), HANG_MS, 500);
+    await Promise.all([inAll(fresh, 'work'), sleep(20_000)]);
+    expect(await inAll(fresh, 'state')).toEqual(['ready', 'ready', 'ready']);
+    // The leader cannot close its files, so its `close()` lasts until it is killed.
+    leader('close').catch(() => {});
+    await inAll(followers, 'close');
+    await inAll([leader, ...followers], 'kill');
+    for (const { errors } of await expectNoLoss(fresh)) expect(errors).toEqual([]);
+    expect(await fresh[0]('runsOnce')).toBe(false);
   });
 
   test("three full pools cost no lock with onDisconnect: 'release'", FULL, async (context) => {
