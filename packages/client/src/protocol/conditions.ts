@@ -46,7 +46,7 @@ export interface Condition {
   readonly message: string;
   /** Set if the condition concerns only this credential of the access file. */
   readonly credential?: string | undefined;
-  /** Distinguishes the problems that share the code `membership`. Absent before 0.10.0. */
+  /** Distinguishes the problems that share the code `membership`. Older nodes omit it. */
   readonly subject?: string | undefined;
 }
 
