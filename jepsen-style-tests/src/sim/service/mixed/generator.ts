@@ -60,7 +60,11 @@ function listsOf(table: Table): [string, readonly unknown[]][] {
 
 function optionsOf(seed: number, table: Table): fc.Arbitrary<object> {
   const fields = listsOf(table).flatMap(([key, values]): [string, fc.Arbitrary<unknown>][] => {
-    if (key === 'wait' && Random.split(seed, 'endless waits').chance(ENDLESS_SHARE))
+    if (
+      key === 'wait' &&
+      values.includes(Number.POSITIVE_INFINITY) &&
+      Random.split(seed, 'endless waits').chance(ENDLESS_SHARE)
+    )
       return [[key, fc.constant(Number.POSITIVE_INFINITY)]];
     const percent = amountOf(seed, key, OPTION_PERCENTS);
     const absent = { weight: 100 - percent, arbitrary: fc.constant(undefined) };

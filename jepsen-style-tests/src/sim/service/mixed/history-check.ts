@@ -64,9 +64,10 @@ export class HistoryCheck {
     const earlier = requests.filter(
       ({ names, askedMs }) => names.includes(name) && this.#originMs + askedMs <= since + DELAY_MS,
     );
-    // The observer learns of a schedule's request only if its function starts, and a thief can come before that.
-    const isStolenTick = cause === 'stolen' && metadata?.['lockd.schedule'] !== undefined;
-    if (!isStolenTick && !earlier.some(({ limit }) => (limit !== undefined) === (mode === 'permit')))
+    // The observer learns of a schedule's request only if its function starts, and the hold can end before that.
+    const isScheduled = this.#originMs + this.#observer.scheduledSinceMs(name) <= since + DELAY_MS;
+    const isOfSchedule = isScheduled && metadata?.['lockd.schedule'] !== undefined;
+    if (!isOfSchedule && !earlier.some(({ limit }) => (limit !== undefined) === (mode === 'permit')))
       return 'nobody had requested it by then';
     if (cause === 'stolen' && !requests.some(({ options }) => options.steal !== undefined))
       return 'nobody has stolen a lock';

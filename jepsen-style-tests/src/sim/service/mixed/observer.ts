@@ -66,7 +66,8 @@ export class Observer implements Witness {
   readonly #drainEndsMs = new Map<Actor, number>();
   /** Clients whose `close({ drain })` may interrupt a job, because one of the documented exceptions applies. */
   readonly #mayInterrupt = new Set<Actor>();
-  readonly #scheduled = new Set<string>();
+  /** When each name was first scheduled. */
+  readonly #scheduled = new Map<string, number>();
   /** The schedules with a `runNow()`, which may repeat a tick. */
   readonly #repeatable = new Set<string>();
   /**
@@ -266,7 +267,12 @@ export class Observer implements Witness {
 
   scheduling(name: string, runsNow: boolean): void {
     if (runsNow) this.#repeatable.add(name);
-    this.#scheduled.add(name);
+    if (!this.#scheduled.has(name)) this.#scheduled.set(name, this.#parts.nowMs());
+  }
+
+  /** Returns from when a schedule may have requested this lock. Infinite if there is none. */
+  scheduledSinceMs(name: string): number {
+    return this.#scheduled.get(name) ?? Number.POSITIVE_INFINITY;
   }
 
   tickStarted(run: JobRun): void {
