@@ -161,6 +161,8 @@ describe('wait: Infinity', () => {
     cluster.take('a', 'stolen');
     await world.settle();
     const options = { reentrant: acquired.value as HeldLock, wait: Number.POSITIVE_INFINITY };
-    await expect(client.acquire('a', options)).rejects.toMatchObject({ code: 'LOCKD_LOST' });
+    const entering = outcome(client.acquire('a', options));
+    await world.settle();
+    expect(entering.error).toMatchObject({ code: 'LOCKD_LOST' });
   });
 });

@@ -229,7 +229,7 @@ test('an unsent re-entrant acquire fails when its session expires, instead of mo
   await world.settle();
   const inner = outcome(client.acquire('a', { reentrant: lock, wait: '1m' }));
   await world.advance(15_000);
-  expect(inner.error).toMatchObject({ code: 'LOCKD_SESSION_EXPIRED' });
+  expect(inner.error).toMatchObject({ code: 'LOCKD_LOST', reason: 'session-expired', retryable: false });
 });
 
 test('a pending extend or upgrade rejects with LOCKD_LOST when its session expires', async () => {

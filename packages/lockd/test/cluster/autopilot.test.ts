@@ -156,7 +156,9 @@ describe("the leader's view of the members", () => {
       e: { sinceMs: 1 },
     });
     expect([tick(450), tick(50)]).toEqual([[], ['add-voter e, add-learner C']]);
-    expect(autopilot.warnings()).toEqual([expect.stringContaining('voter C does not respond')]);
+    expect(autopilot.warnings()).toMatchObject([
+      { subject: 'silent C', message: expect.stringContaining('voter C does not respond') },
+    ]);
     status.isReady = false;
     expect(autopilot.warnings()).toEqual([]);
   });
