@@ -8,8 +8,8 @@ import {
   isKept,
   type MemberView,
   nextChange,
-  voterWarnings,
 } from '../../src/cluster/autopilot-policy.ts';
+import { voterWarnings } from '../../src/cluster/voter-warnings.ts';
 
 const STATES: Readonly<Record<string, Partial<MemberView>>> = {
   leaving: { leavingMs: 0 },
