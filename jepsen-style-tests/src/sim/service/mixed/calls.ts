@@ -753,7 +753,7 @@ const OTHERS = {
       const { stage, actor } = scope;
       const holder = (await actor.client.inspect(name)).holders.find(({ mode }) => mode === 'permit');
       if (holder === undefined) return;
-      stage.witness.revoking?.(holder);
+      stage.witness.revoking?.(clusterName(actor, name), holder);
       await actor.client.revokePermit(name, holder, withSignal(scope, options));
     },
   }),

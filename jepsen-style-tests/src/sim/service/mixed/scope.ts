@@ -1,5 +1,5 @@
 /** The environment in which a program's steps run, and the events that they report. */
-import type { HeldLock, LockClient } from '@lockd/client';
+import type { HeldLock, HolderInfo, LockClient } from '@lockd/client';
 import type { FencedAccount } from '../../world/fenced-account.ts';
 import type { LatchBook } from './latch-book.ts';
 import type { RequestOptions } from './options.ts';
@@ -96,7 +96,7 @@ export interface Witness {
   tickStarted?(run: JobRun): void;
   tickEnded?(run: JobRun, hasThrown: boolean): void;
   resetting?(job: string): void;
-  revoking?(holder: Pick<HeldLock, 'session' | 'handle'>): void;
+  revoking?(name: string, holder: HolderInfo): void;
   /** Called when a `cronJob` was skipped because of `skipIfRunning`. */
   jobSkipped?(name: string, key: string): void;
   unreserving?(name: string): void;
