@@ -77,7 +77,7 @@ export class Observer implements Witness {
   readonly #ticks = new Map<string, { readonly run: JobRun; next?: 'same tick' | 'later tick' }>();
   readonly #unreserved = new Set<string>();
   readonly #resetJobs = new Set<string>();
-  /** The permits that a client has tried to revoke, by name, fencing token and slot. A keyed one has no session. */
+  /** The permits that a client has tried to revoke, by name and fencing token. A keyed one has no session. */
   readonly #revoked = new Set<string>();
   readonly #highestLimits = new Map<string, number>();
 
@@ -305,8 +305,8 @@ export class Observer implements Witness {
     this.#resetJobs.add(job);
   }
 
-  revoking(name: string, { token, slot }: HolderInfo): void {
-    this.#revoked.add(`${name} ${token} ${slot}`);
+  revoking(name: string, { token }: HolderInfo): void {
+    this.#revoked.add(`${name} ${token}`);
   }
 
   unreserving(name: string): void {
@@ -462,8 +462,8 @@ export class Observer implements Witness {
    * another lock of the same `acquireAll()`.
    */
   #isCertain(seen: Seen, name: string): boolean {
-    const { request, view, slots } = seen.grant;
-    if (slots.some((slot) => this.#revoked.has(`${name} ${view.token} ${slot}`))) return false;
+    const { request, view } = seen.grant;
+    if (this.#revoked.has(`${name} ${view.token}`)) return false;
     if (this.#unreserved.has(name) && this.#wasRobbed(seen.root ?? seen)) return false;
     if (this.isDisturbed && request.actor.options.onDisconnect === 'release') return false;
     return !this.#isStolenSince(name, request.askedMs, request);
