@@ -111,6 +111,11 @@ export class DistantNodes {
     return this.#time.pass(ms);
   }
 
+  /** Resolves after that much virtual time. Unlike `pass`, it does not advance the time. */
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => void new ClientClock(this.#time, this.#newParty().process).after(ms, resolve));
+  }
+
   /** Lets time pass until `isDone` returns true, and returns the elapsed time in one-way network delays (hops). */
   async hopsUntil(isDone: () => boolean): Promise<number> {
     const begunUs = this.#time.nowUs;

@@ -107,3 +107,45 @@ describe.each(PLACES)('on %s', (place) => {
     expect(disk.syncs - before).toBe(3);
   });
 });
+
+describe('the rates in docs/reference/limits.md, with R = 1 ms and S = 2 ms', () => {
+  async function start(): Promise<{ nodes: DistantNodes; leaderFirst: string[] }> {
+    const nodes = await DistantNodes.start(0.5, 1, { syncUs: 2000 });
+    return { nodes, leaderFirst: [...new Set([nodes.leader as string, 'n1', 'n2', 'n3'])] };
+  }
+
+  test.each([
+    [20, 61],
+    [200, 399],
+  ])('%i calls a second cost the busiest voter %i syncs', async (calls, expected) => {
+    const { nodes, leaderFirst } = await start();
+    const locks = await nodes.connectWithin(leaderFirst[1] as string);
+    await nodes.pass(REST_MS);
+    const disks = leaderFirst.map((name) => nodes.node(name).disk).map((disk) => ({ disk, before: disk.syncs }));
+    for (let call = 0; call < calls; call++) {
+      void locks.withLock(`name ${call}`, nothing);
+      await nodes.pass(1000 / calls);
+    }
+    expect(Math.max(...disks.map(({ disk, before }) => disk.syncs - before))).toBe(expected);
+  });
+
+  test.each([
+    ['every instance', 200, 0],
+    ['the followers', 167, 1],
+  ])('with callers on %s, one name serves %i holders a second', async (_, expected, skipped) => {
+    const { nodes, leaderFirst } = await start();
+    const clients: LockClient[] = [];
+    for (const name of leaderFirst.slice(skipped)) clients.push(await nodes.connectWithin(name));
+    let holders = 0;
+    const work = async (): Promise<void> => {
+      await nodes.sleep(1);
+      holders += 1;
+    };
+    const compete = (locks: LockClient): void => void locks.withLock('hot', work).then(() => compete(locks));
+    for (const locks of clients) compete(locks);
+    await nodes.pass(REST_MS);
+    holders = 0;
+    await nodes.pass(1000);
+    expect(holders).toBe(expected);
+  });
+});
