@@ -4,6 +4,7 @@ import type { Report } from '../../../../src/embed/discovery/protocol.ts';
 import {
   afterAnswer,
   afterProbe,
+  handoverProblem,
   type InstanceState,
   initialState,
   type LocalView,
@@ -242,4 +243,23 @@ test('the time beside a second leader adds up over probes, and restarts after a 
     return state.discovery.secondLeader?.forMs;
   });
   expect(timesMs).toEqual([0, 1000, 2000, undefined, 0]);
+});
+
+test.each<[string, boolean, Given, string[] | undefined]>([
+  ['a voter has gone after an old leader', false, { peers: [peer('a', false)] }, undefined],
+  ['a voter has gone after a new leader', true, { peers: [peer('a', false)] }, ['a']],
+  ['a voter stays after an old leader', true, { peers: [peer('a', true)] }, undefined],
+  [
+    'an incoming voter is silent after an old leader',
+    true,
+    { peers: [peer('a', false)], successors: ['a'] },
+    undefined,
+  ],
+])('if %s, a leaving voter warns under the next leader: %s', (_, warns, given, staying) => {
+  const [state, view] = instance({ ...MEMBER, phase: 'leaving', isVoter: true, ...given });
+  const request = { op: 'leave', target } as const;
+  const answer = answerOf('waiting', 'own', 'a');
+  const first = afterAnswer(state, view, request, { ...answer, staying });
+  const next = afterAnswer(first.state, view, request, { ...answer, staying: ['a'] });
+  expect(handoverProblem(next.state, view, undefined) !== undefined).toBe(warns);
 });
