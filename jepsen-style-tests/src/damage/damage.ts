@@ -132,6 +132,7 @@ interface Copies {
 /** Stops `victim` three times, and copies its directory each time. The cluster takes more locks in between. */
 async function takeCopies(set: NodeSet, victim: string, other: string, parent: string): Promise<Copies> {
   const node = set.node(victim);
+  const nodes = [...set.nodes.values()];
   const copies: Copies = {
     early: join(parent, 'early'),
     killed: join(parent, 'after kill -9'),
@@ -140,13 +141,15 @@ async function takeCopies(set: NodeSet, victim: string, other: string, parent: s
   };
   const copy = (from: NodeProcess, to: string): Promise<void> => cp(raftDirectory(from), to, { recursive: true });
   const goOn = async (prefix: string): Promise<void> => {
-    await node.start();
+    await Promise.all(nodes.filter(({ state }) => state === 'dead').map((stopped) => stopped.start()));
     await set.settled(20_000);
     await hold(set, prefix);
   };
   await node.terminate();
   await copy(node, copies.early);
   await goOn('second');
+  // No entry may arrive during the wait, and a leader appends a timestamp seconds after the last call of a client.
+  await Promise.all(nodes.filter((peer) => peer !== node).map((peer) => peer.kill()));
   await sleep(MARKER_LAG_MS);
   await node.kill();
   await copy(node, copies.killed);
