@@ -1,7 +1,7 @@
 // `npm test`: checks and tests the repository. CI then runs the examples, and checks the packages. It needs only Node
 // and npm. No further step starts after one has failed. It prints how long each step took, and ends with "N passed, N
 // failed". With `--slow` (`npm run test:slow`) it builds, and then runs only the files named *.slow.test.ts.
-// `--thorough` adds the tests with that tag, the full random samples, and two more static checks.
+// `--thorough` adds the tests with that tag, larger random samples, and two more static checks.
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join, relative } from 'node:path';
@@ -39,12 +39,9 @@ const checks = [
     ...(isThorough ? thoroughSteps : []),
     { name: 'format', run: (options) => tool('biome', ['ci', '--error-on-warnings', ...colors, '.'], options) },
   ],
-  // These tests reach no other machine, and each process that they start would parse the extra certificates.
-  [{ name: 'tests', run: () => vitest('tests', projects, { env: { NODE_EXTRA_CA_CERTS: undefined } }) }],
+  [{ name: 'tests', run: () => vitest('tests', projects) }],
 ];
-const slowChecks = [
-  [{ name: 'slow tests', run: (options) => vitest('slow', ['--project=slow', '--project=simulations'], options) }],
-];
+const slowChecks = [[{ name: 'slow tests', run: () => vitest('slow', ['--project=slow', '--project=simulations']) }]];
 
 /** The steps of one stage run in parallel, one per core, because most of them are single-threaded. */
 const stages = [
@@ -105,13 +102,14 @@ async function runStep(step, { options = {}, before, after }) {
 }
 
 /** Runs test files, and adds the numbers of vitest's own report to the totals. */
-async function vitest(name, args, options) {
-  const print = options.onOutput ?? ((text) => process.stdout.write(text));
+async function vitest(name, args) {
+  const print = (text) => process.stdout.write(text);
   const reportPath = join(root, '.tsbuild', `${name}.json`);
   mkdirSync(join(root, '.tsbuild'), { recursive: true });
   rmSync(reportPath, { force: true });
   const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${reportPath}`];
-  const code = await tool('vitest', ['run', ...reporters, ...args], options);
+  // These tests reach no other machine, and each process that they start would parse the extra certificates.
+  const code = await tool('vitest', ['run', ...reporters, ...args], { env: { NODE_EXTRA_CA_CERTS: undefined } });
   let result;
   try {
     result = JSON.parse(readFileSync(reportPath, 'utf8'));
