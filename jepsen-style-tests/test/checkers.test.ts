@@ -204,7 +204,7 @@ function longHistory(operations: number, keys: number, clients: number, seed: nu
   return lines;
 }
 
-describe('large histories', { tags: 'thorough' }, () => {
+describe('large histories', { tags: 'full' }, () => {
   for (const [keys, clients] of [
     [1, 12],
     [8, 24],

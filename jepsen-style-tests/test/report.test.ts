@@ -67,7 +67,7 @@ describe('the HTML report', () => {
     expect(broken).not.toContain(evil);
   });
 
-  test('the Jepsen-style HTML report for 100,000 operations is smaller than 15 MB', { tags: 'thorough' }, () => {
+  test('the Jepsen-style HTML report for 100,000 operations is smaller than 15 MB', { tags: 'full' }, () => {
     const large = renderReport({ ...sampleRun(45_000, 600, { isBroken: false }), verdicts: [] });
     expect(large.length).toBeLessThan(15e6);
   });

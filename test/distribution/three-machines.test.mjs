@@ -24,8 +24,7 @@ import { archive } from './archive.ts';
 /** Only guards against a hang. */
 const HANG_MS = 400_000;
 const SECRET = '6f1c9a0be3d74258'.repeat(4);
-const IS_FULL = process.env.FULL_TESTS === '1';
-const RECORDS = IS_FULL ? 100_000 : 1000;
+const RECORDS = process.env.FULL_TESTS === '1' ? 100_000 : 1000;
 
 let project;
 
@@ -232,8 +231,9 @@ describe.concurrent('three machines', { timeout: 3 * HANG_MS }, () => {
     await expectRestored(fleet, outside, lastToken);
   });
 
-  test.for(IS_FULL ? ['a backup', 'an old directory'] : ['a backup'])(
+  test.for(['a backup', 'an old directory'])(
     'with autoInit, %s replaces an empty cluster, although the list has changed',
+    { tags: 'full' },
     async (source, context) => {
       const fleet = await fleetOf(context);
       const autoInit = { autoInit: true };

@@ -121,7 +121,7 @@ export class Release {
   remove(): void;
 }
 
-/** How many random cases to try: a fifth of `full` in `npm test`, and all of them in CI and in direct runs. */
+/** How many random cases to try: a fifth of `full` in `npm test`. Other runs try half, or all with FULL_TESTS=1. */
 export function sampleSize(full: number): number;
 
 /** Returns why this system cannot have `machines`, or undefined. */

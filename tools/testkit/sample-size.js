@@ -1,3 +1,4 @@
 export function sampleSize(full) {
-  return process.env.QUICK_TESTS === '1' ? Math.ceil(full / 5) : full;
+  if (process.env.QUICK_TESTS === '1') return Math.ceil(full / 5);
+  return process.env.FULL_TESTS === '1' ? full : Math.ceil(full / 2);
 }

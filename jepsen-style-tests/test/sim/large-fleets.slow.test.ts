@@ -1,4 +1,4 @@
-import { firstUnlessFull, Release, upgradesSince } from '@lockd/testkit';
+import { Release, upgradesSince } from '@lockd/testkit';
 import type * as service from 'lockd/service';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { PodSetup } from '../../src/sim/embedded/context.ts';
@@ -31,18 +31,16 @@ function simulate(
   );
 }
 
-test.for(
-  firstUnlessFull([
-    ['blue-green 12, after three are ready', 2],
-    ['failover among 30', 2],
-    ['stalled voters among 40', 3],
-    ['stop of 12, overloaded', 2],
-    ['scale 10 to 3, overloaded', 1],
-    ['scale 10 to 3, overloaded', 2],
-    ['scale 10 to 3, slow writes', 1],
-    ['scale 20 to its 10 spare instances', 2],
-  ] as const),
-)('a simulated fleet passes the scenario "%s" with the seed %i', SLOW, async ([name, seed]) => {
+test.for([
+  ['blue-green 12, after three are ready', 2],
+  ['failover among 30', 2],
+  ['stalled voters among 40', 3],
+  ['stop of 12, overloaded', 2],
+  ['scale 10 to 3, overloaded', 1],
+  ['scale 10 to 3, overloaded', 2],
+  ['scale 10 to 3, slow writes', 1],
+  ['scale 20 to its 10 spare instances', 2],
+] as const)('a simulated fleet passes the scenario "%s" with the seed %i', FULL, async ([name, seed]) => {
   const { failure } = await simulateEmbedded({ seed, faults: [name] });
   expect(failure?.message).toBeUndefined();
 });
@@ -86,15 +84,13 @@ describe.for(upgradesSince('0.7.0'))('beside lockd %s', async (version) => {
     }
   };
 
-  test.for(
-    firstUnlessFull([
-      ['an upgrade, one instance at a time', oneAtATime, (number: number) => number <= 11],
-      ['a rollback, one instance at a time', oneAtATime, (number: number) => number > 11],
-      ['a blue-green rollback', blueGreen, (number: number) => number > 11],
-      ['a scale-in of mixed versions', oldestFirst, (number: number) => number % 2 === 0],
-      ['a stop of all under an old leader', stopOfAll, (number: number) => number !== 3],
-    ] as const),
-  )('eleven instances survive %s', SLOW, async ([, change, isOld]) => {
+  test.for([
+    ['an upgrade, one instance at a time', oneAtATime, (number: number) => number <= 11],
+    ['a rollback, one instance at a time', oneAtATime, (number: number) => number > 11],
+    ['a blue-green rollback', blueGreen, (number: number) => number > 11],
+    ['a scale-in of mixed versions', oldestFirst, (number: number) => number % 2 === 0],
+    ['a stop of all under an old leader', stopOfAll, (number: number) => number !== 3],
+  ] as const)('eleven instances survive %s', FULL, async ([, change, isOld]) => {
     const { failure } = await simulate(1, mixed(isOld), (fleet) => survive(fleet, 11, change, EASY));
     expect(failure?.message).toBeUndefined();
   });

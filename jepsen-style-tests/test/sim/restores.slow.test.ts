@@ -1,3 +1,4 @@
+import { firstUnlessFull } from '@lockd/testkit';
 import { expect, test } from 'vitest';
 import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from '../../src/sim/service/named-runs.ts';
 import { simulateMistakes } from '../../src/sim/service/restores/mistake-simulation.ts';
@@ -16,7 +17,7 @@ test('simulated restores from backup never lower a fencing token or give a lock 
   expect(await restores(9)).toEqual(result);
 }, 240_000);
 
-test.for([2, 8, 10])(
+test.for(firstUnlessFull([2, 8, 10]))(
   'simulated operator mistakes during disaster recovery cause split brain only in documented cases, and the documented remedies leave one cluster (seed %d)',
   { timeout: 240_000 },
   async (seed) => {

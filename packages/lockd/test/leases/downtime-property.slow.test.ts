@@ -5,12 +5,13 @@
 import type { HeldLock, LockClient } from '@lockd/client';
 import { redisForLocks } from '@lockd/client/redis';
 import { Chance, type SimulatedProcess } from '@lockd/raft/testing';
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { type Host, SimulatedMachine } from './simulated-machine.ts';
 
-const numRuns = Number(process.env['FC_RUNS'] ?? 20);
+const numRuns = Number(process.env['FC_RUNS'] ?? sampleSize(20));
 const SCRIPTS = 30;
 /** Many runs with faults never check a first call. This one does. */
 const SEED_WITH_FIRST_CALLS = 1;

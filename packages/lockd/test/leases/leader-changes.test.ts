@@ -56,7 +56,7 @@ test('a keyed lease outlasts each extend, and ends within its bound, whatever th
     expect(node.nowMs).toBeGreaterThanOrEqual(promisedMs);
     expect(node.nowMs).toBeLessThanOrEqual(promisedMs + allowedMs + extendedMs);
   });
-  fc.assert(property, { numRuns: sampleSize(Number(process.env['FC_RUNS'] ?? 300)), unbiased: true });
+  fc.assert(property, { numRuns: Number(process.env['FC_RUNS'] ?? sampleSize(300)), unbiased: true });
 });
 
 /** Elects a leader that finds extended leases of 700 s within their grace. */

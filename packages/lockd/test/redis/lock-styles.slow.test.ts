@@ -1,5 +1,6 @@
 /** Runs hand-written locks on several adapters beside a model of Redis, and checks that model against the server. */
 import type { LockClient } from '@lockd/client';
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { type RedisForLocksOptions, redisForLocks } from 'lockd/redis';
@@ -8,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { INSTANCES, ModelKey, programs, run, send, TICK_MS } from './lock-styles.ts';
 import { LACKS_REDIS, type RedisServer, startRedis } from './servers.ts';
 
-const RUNS = Number(process.env['FC_RUNS'] ?? 100);
+const RUNS = Number(process.env['FC_RUNS'] ?? sampleSize(100));
 
 let cluster: TestCluster;
 const clients: LockClient[] = [];

@@ -50,9 +50,9 @@ const ignore = (): void => {};
 
 const VARIANTS = [
   [true, 'once'],
+  [false, 'cronJob'],
   [true, 'cronJob'],
   [false, 'once'],
-  [false, 'cronJob'],
 ] as const;
 
 describe.each(VARIANTS.slice(0, sampleSize(VARIANTS.length)))('with trackHolding: %s, %s', (trackHolding, call) => {

@@ -4,6 +4,7 @@
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { LockClient, ScheduledJob, SkippedMessage } from '@lockd/client';
+import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { type OpenTestCluster, TestCluster } from 'lockd/service';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -246,7 +247,11 @@ async function play(history: History): Promise<World> {
   return world;
 }
 
-const RUNS = { numRuns: 4 * Number(process.env['SCHEDULE_HISTORIES'] ?? 1), endOnFailure: true, unbiased: true };
+const RUNS = {
+  numRuns: sampleSize(4) * Number(process.env['SCHEDULE_HISTORIES'] ?? 1),
+  endOnFailure: true,
+  unbiased: true,
+};
 vi.setConfig({ testTimeout: RUNS.numRuns * 2 * MINUTE });
 
 test('with a period of a minute or more, each tick has run, was paused or was reported', async () => {
