@@ -1,12 +1,12 @@
-// `npm run types:check`: compares the declarations of every release with those that would be published now, and
-// compiles frozen programs against them.
+// `npm run types:check`: compares the declarations of releases with those that would be published now, and
+// compiles frozen programs against them. Only FULL_TESTS=1 includes those between the oldest and the newest.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findBreaks } from '../tools/released-types/compare.mjs';
 import { frozenErrors } from '../tools/released-types/frozen.mjs';
-import { byVersion } from '../tools/testkit/release.js';
+import { byVersion, oldestAndNewest } from '../tools/testkit/release.js';
 import { readJson, root } from './lib/root.mjs';
 import { aliasOf, exportsOf, publicPackages } from './package/contents.mjs';
 import { compileDeclarations, writeDeclarations } from './package/declarations.mjs';
@@ -31,7 +31,7 @@ const folder = mkdtempSync(join(tmpdir(), 'lockd-types-'));
 try {
   if ((await compileDeclarations()) !== 0) throw new Error('the declarations could not be compiled');
   for (const description of publicPackages) writeDeclarations(description, join(folder, description.sources));
-  const releases = readdirSync(KEPT).sort(byVersion).map(unpack);
+  const releases = oldestAndNewest(readdirSync(KEPT)).map(unpack);
   const found = findBreaks(releases, { handles: HANDLES, internals: INTERNALS, isExact, ...NODE_TYPES });
   for (const [index, modules] of releases.entries()) {
     const [{ version }] = modules;

@@ -8,7 +8,7 @@ import { join, relative } from 'node:path';
 import { root } from './lib/root.mjs';
 import { run, tool } from './lib/run.mjs';
 import { build, install } from './lib/setup.mjs';
-import { propertySeed } from './property-seed.mjs';
+import { propertySeed, replayHint } from './property-seed.mjs';
 
 const requireAll = process.env.CI_REQUIRE_ALL === '1';
 const tests = { passed: 0, failed: 0, skipped: 0, files: [] };
@@ -147,7 +147,7 @@ function report() {
   const slow = tests.files.filter((file) => file.seconds >= 1).sort((a, b) => b.seconds - a.seconds);
   if (slow.length > 0) lines.push('', 'slowest test files');
   for (const file of slow.slice(0, 10)) lines.push(`${`${file.seconds.toFixed(1)} s`.padStart(9)}  ${file.name}`);
-  lines.push('', `property tests: FC_SEED=${seed}`);
+  lines.push('', replayHint(seed));
   if (isQuick) lines.push('', 'CI runs more: npm test -- --thorough, and npm run test:slow');
   // If a step failed but no test did, as with lint or a test file that does not load, count the step as one failed
   // test.

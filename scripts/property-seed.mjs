@@ -38,3 +38,8 @@ function seedFromCommit() {
     return undefined;
   }
 }
+
+/** The variables that replay a run. Without FULL_TESTS=1, a sample could end before the case that failed. */
+export function replayHint(seed) {
+  return `property tests: FC_SEED=${seed}${process.env.FULL_TESTS === '1' ? ' FULL_TESTS=1' : ''}`;
+}

@@ -243,10 +243,10 @@ describe('large histories', { tags: 'full' }, () => {
     expect(verdict.outcome).toBe('fail');
     expect(verdict.failures[0]?.window.length).toBeLessThan(12);
   }, 240_000);
+});
 
-  test('the linearizability checker returns "undecided" if its search exceeds the step limit', () => {
-    const verdict = checkLinearizability(longHistory(2000, 1, 12, 9), { maxSteps: 100 });
-    expect(verdict.outcome).toBe('undecided');
-    expect(verdict.summary).toContain('100 steps');
-  });
+test('the linearizability checker returns "undecided" if its search exceeds the step limit', () => {
+  const verdict = checkLinearizability(longHistory(2000, 1, 12, 9), { maxSteps: 100 });
+  expect(verdict.outcome).toBe('undecided');
+  expect(verdict.summary).toContain('100 steps');
 });

@@ -67,7 +67,10 @@ describe('the HTML report', () => {
     expect(broken).not.toContain(evil);
   });
 
-  test('the Jepsen-style HTML report for 100,000 operations is smaller than 15 MB', { tags: 'full' }, () => {
+  test('the Jepsen-style HTML report for 100,000 operations is smaller than 15 MB', {
+    tags: 'full',
+    timeout: 240_000,
+  }, () => {
     const large = renderReport({ ...sampleRun(45_000, 600, { isBroken: false }), verdicts: [] });
     expect(large.length).toBeLessThan(15e6);
   });

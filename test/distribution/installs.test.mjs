@@ -86,10 +86,14 @@ async function installFrom(source, commands, withTools) {
   }
 }
 
-test.for(archiveNames)('TypeScript finds the types of the archive %s in every module resolution mode', async (name) => {
-  const options = ['--profile', 'node16', '--format', 'ascii'];
-  await execute(join(root, 'node_modules/.bin/attw'), [...options, join(archives, name)], work);
-});
+test.for(archiveNames)(
+  'TypeScript finds the types of the archive %s in every module resolution mode',
+  { tags: 'full' },
+  async (name) => {
+    const options = ['--profile', 'node16', '--format', 'ascii'];
+    await execute(join(root, 'node_modules/.bin/attw'), [...options, join(archives, name)], work);
+  },
+);
 
 /**
  * Runs one step. A failure fails the test, but the other steps still run. An error with `isNotShown` only skips the

@@ -1,6 +1,5 @@
 /** Tests when `once` and `cronJob` record a job as completed. */
 import type { HeldLock, LockClient } from '@lockd/client';
-import { sampleSize } from '@lockd/testkit';
 import { type TestCluster, testCluster } from 'lockd/testing';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
@@ -50,12 +49,13 @@ const ignore = (): void => {};
 
 const VARIANTS = [
   [true, 'once'],
-  [false, 'cronJob'],
   [true, 'cronJob'],
   [false, 'once'],
+  [false, 'cronJob'],
 ] as const;
+const variants = process.env['QUICK_TESTS'] === '1' ? VARIANTS.slice(0, 1) : VARIANTS;
 
-describe.each(VARIANTS.slice(0, sampleSize(VARIANTS.length)))('with trackHolding: %s, %s', (trackHolding, call) => {
+describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
   /** How each job has ended: `recorded`, the reason of a `LockLost`, or another error's code. */
   let outcomes: Record<string, string>;
   let started: string[];
