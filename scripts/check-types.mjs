@@ -1,5 +1,5 @@
-// `npm run types:check`: compares the declarations of releases with those that would be published now, and
-// compiles frozen programs against them. Only FULL_TESTS=1 includes those between the oldest and the newest.
+// `npm run types:check`: compares the declarations of the oldest and the newest release with the current ones, and
+// compiles frozen programs against them. With FULL_TESTS=1, it checks every release.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -103,7 +103,6 @@ async function runStep(step, { options = {}, before, after }) {
 
 /** Runs test files, and adds the numbers of vitest's own report to the totals. */
 async function vitest(name, args) {
-  const print = (text) => process.stdout.write(text);
   const reportPath = join(root, '.tsbuild', `${name}.json`);
   mkdirSync(join(root, '.tsbuild'), { recursive: true });
   rmSync(reportPath, { force: true });
@@ -115,7 +114,7 @@ async function vitest(name, args) {
     result = JSON.parse(readFileSync(reportPath, 'utf8'));
   } catch {
     // Without a report no test is known to have passed.
-    print('vitest left no report\n');
+    process.stdout.write('vitest left no report\n');
     return code || 1;
   }
   tests.passed += result.numPassedTests;
@@ -127,11 +126,11 @@ async function vitest(name, args) {
       if (isQuick && test.tags.includes('thorough')) continue;
       if (process.env.FULL_TESTS !== '1' && test.tags.includes('full')) continue;
       tests.skipped += 1;
-      print(`skipped: ${relative(root, file.name)}: ${test.fullName}\n`);
+      process.stdout.write(`skipped: ${relative(root, file.name)}: ${test.fullName}\n`);
     }
   }
   if (requireAll && tests.skipped > 0) {
-    print('CI_REQUIRE_ALL=1: a test that was skipped counts as failed\n');
+    process.stdout.write('CI_REQUIRE_ALL=1: a test that was skipped counts as failed\n');
     return code || 1;
   }
   return code;
