@@ -123,7 +123,7 @@ test('the index for users or the one for contributors links to every page under 
 
 describe.each([...pages].filter(([page]) => page.startsWith('docs/api/')))('%s', (_page, text) => {
   test('names no release, because the changelog has the differences between them', () => {
-    expect(found(text, /\b(?:since|before|than|until|from|only|in|lockd|version) 0\.\d+\b(?! m?s\b)/gi)).toEqual([]);
+    expect(found(text, /\b(?:since|before|than|until|from|only|in|lockd|version) \d+\.\d+\b(?! m?s\b)/gi)).toEqual([]);
   });
 
   test('has a heading for each option that a signature declares inline', () => {

@@ -1,6 +1,9 @@
+import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import commits from '../jepsen-style-tests/releases/commits.json' with { type: 'json' };
 import manifest from '../package.json' with { type: 'json' };
 import { isVersion, withVersion } from '../scripts/lib/version.mjs';
+import { byVersion } from '../tools/testkit/index.js';
 import { readRepository } from './architecture/repository.ts';
 
 const repository = readRepository();
@@ -46,3 +49,31 @@ test.each(['1.0', '01.0.0', '1.0.0-', '1.0.0-rc..1', '1.0.0-rc.01', '1.0.0rc1', 
   '%s is refused, because npm would not publish it as written',
   (text) => expect(isVersion(text)).toBe(false),
 );
+
+/** The changelog lists the releases, because a download has no git history. Prereleases need not be kept. */
+function releasesBefore(version: string, changelog: string): string[] {
+  const releases = changelog.match(/(?<=^## \[)\d+\.\d+\.\d+(?=\])/gm) ?? [];
+  return releases.filter((release) => byVersion(release, version) < 0);
+}
+
+test('every earlier release is kept for the tests of upgrades, types and data', () => {
+  const releases = releasesBefore(manifest.version, repository.get('CHANGELOG.md') ?? '');
+  const isKept = (release: string): boolean => {
+    const isIn = (folder: string): boolean => existsSync(new URL(`../${folder}/${release}.tar.gz`, import.meta.url));
+    const hasCode = release in commits || isIn('jepsen-style-tests/releases');
+    return hasCode && isIn('jepsen-style-tests/releases/types') && isIn('packages/lockd/test/cluster/data');
+  };
+  expect(releases).toContain('0.1.0');
+  const missing = releases.filter((release) => !isKept(release));
+  expect(missing, 'run node scripts/keep-release.mjs COMMIT for each of these releases').toEqual([]);
+});
+
+test.each([
+  ['0.10.0', ['0.9.0']],
+  ['1.0.0-rc.2', ['0.10.0', '0.9.0']],
+  ['1.0.0', ['0.10.0', '0.9.0']],
+  ['1.0.1-0', ['1.0.0', '0.10.0', '0.9.0']],
+])('version %s must keep %j', (version, expected) => {
+  const headings = ['Unreleased', '1.0.0', '1.0.0-rc.1', '0.10.0', '0.9.0'].map((name) => `## [${name}]\n`);
+  expect(releasesBefore(version, headings.join(''))).toEqual(expected);
+});

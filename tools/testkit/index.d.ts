@@ -93,6 +93,9 @@ export function lockd(...args: string[]): ReturnType<typeof runCli>;
 /** Parses the complete lines that are JSON objects. */
 export function jsonLines(text: string): Record<string, unknown>[];
 
+/** Orders versions, oldest first. A prerelease comes before its release. */
+export function byVersion(one: string, other: string): number;
+
 /**
  * Returns `first` and every later released version, oldest first. `npm test` works without the history, so there it
  * omits the versions that are built from it.
