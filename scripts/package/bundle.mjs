@@ -7,7 +7,7 @@ import { readJson, root } from '../lib/root.mjs';
 import { aliasOf, entriesOf, publishedNameOf } from './contents.mjs';
 import { importedBuiltins, PREBUILDS, replacements, shim } from './replacements.mjs';
 import { buildWebPage, STATUS_PAGE } from './web-pages.mjs';
-import { workspace } from './workspace-plugin.mjs';
+import { workspaceAliases } from './workspace.mjs';
 
 const WITH_MAPS = { sourcemap: 'external', sourcesContent: false };
 
@@ -24,9 +24,12 @@ export async function bundle(description, folder, buildId, { hasMaps = false } =
   const pageFiles = description.sources === 'packages/lockd' ? await buildWebPage(STATUS_PAGE) : [];
   const common = {
     absWorkingDir: root,
-    // An alias is resolved in the root, which has the pinned versions. Yarn 1 installs later ones below their
-    // dependents.
-    alias: Object.fromEntries(Object.keys(readJson('package.json').devDependencies).map((name) => [name, name])),
+    alias: {
+      // An alias is resolved in the root, which has the pinned versions. Yarn 1 installs later ones below their
+      // dependents.
+      ...Object.fromEntries(Object.keys(readJson('package.json').devDependencies).map((name) => [name, name])),
+      ...workspaceAliases,
+    },
     bundle: true,
     target: 'es2023',
     conditions: ['lockd-source'],
@@ -43,7 +46,7 @@ export async function bundle(description, folder, buildId, { hasMaps = false } =
     LOCKD_ALIAS: JSON.stringify(aliasOf(description)),
     'import.meta.workerFile': JSON.stringify(`./server-worker-${buildId}.js`),
   };
-  const forNode = { ...common, platform: 'node', plugins: [workspace, ...replacements] };
+  const forNode = { ...common, platform: 'node', plugins: replacements };
   const asModules = {
     ...forNode,
     outdir: join(dist, 'esm'),
@@ -85,7 +88,6 @@ export async function bundle(description, folder, buildId, { hasMaps = false } =
     build({
       ...common,
       platform: 'browser',
-      plugins: [workspace],
       entryPoints: Object.fromEntries(description.inBrowsers.map((name) => [name, entries[name]])),
       outdir: join(dist, 'browser'),
       format: 'esm',

@@ -2,9 +2,10 @@
 // of other packages.
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
-import { readJson, root } from '../lib/root.mjs';
+import { root } from '../lib/root.mjs';
 import { tool } from '../lib/run.mjs';
 import { entriesOf, publicPackages } from './contents.mjs';
+import { workspaceSources } from './workspace.mjs';
 
 const compiled = join(root, '.tsbuild', 'declarations');
 
@@ -25,9 +26,7 @@ export function compileDeclarations() {
       emitDeclarationOnly: true,
       noCheck: true,
       customConditions: ['lockd-source'],
-      // Map the workspace packages explicitly, because npm and Yarn do not link them when they install this repository
-      // from git.
-      paths: Object.fromEntries([...workspaceSources()].map(([name, source]) => [name, [join(root, source)]])),
+      paths: Object.fromEntries([...workspaceSources].map(([name, source]) => [name, [join(root, source)]])),
       lib: ['ES2023', 'ESNext.Disposable'],
     },
     files: publicPackages.flatMap((description) =>
@@ -38,21 +37,6 @@ export function compileDeclarations() {
   return tool('tsc', ['--project', compiled], { stdio: ['ignore', 2, 2] });
 }
 
-/** The source file of each module of the workspace. Like import specifiers, these paths have `/` on every platform. */
-function workspaceSources() {
-  const packages = ['client', 'lockd', 'raft'].map((folder) => ({
-    folder,
-    ...readJson('packages', folder, 'package.json'),
-  }));
-  return new Map(
-    packages.flatMap(({ folder, name, exports }) =>
-      Object.entries(exports)
-        .filter(([, to]) => typeof to === 'object')
-        .map(([path, to]) => [posix.join(name, path), posix.join('packages', folder, to['lockd-source'])]),
-    ),
-  );
-}
-
 /**
  * Writes the declarations of one of `publicPackages` to `dist/types` in `folder`, and those for CommonJS to
  * `dist/types-cjs`. Private members of classes are left out, and branded types use a string instead of a unique symbol.
@@ -61,7 +45,6 @@ function workspaceSources() {
 export function writeDeclarations(description, folder) {
   const types = join(folder, 'dist', 'types');
   rmSync(types, { recursive: true, force: true });
-  const sources = workspaceSources();
   const target = (source) => posix.relative('packages', source).replace('/src/', '/').replace(/\.ts$/, '.d.ts');
   const written = new Set();
   const write = (source) => {
@@ -74,7 +57,7 @@ export function writeDeclarations(description, folder) {
       (whole, before, _quote, name) => {
         const imported = name.startsWith('.')
           ? posix.join(dirname(source), name.replace(/\.js$/, '.ts'))
-          : sources.get(name);
+          : workspaceSources.get(name);
         if (imported === undefined) {
           if (name.startsWith('node:')) return whole;
           throw new Error(`${source}: the declarations of ${description.sources} name the package ${name}`);

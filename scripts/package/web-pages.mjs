@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from '
 import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
 import { root } from '../lib/root.mjs';
-import { workspace } from './workspace-plugin.mjs';
+import { workspaceAliases } from './workspace.mjs';
 
 /**
  * The dashboard page. `sources` holds its index.html, main.ts and style.css. `module` is the generated file, which the
@@ -41,7 +41,7 @@ export async function buildWebPage({ sources, module }) {
     platform: 'browser',
     target: 'es2022',
     conditions: ['lockd-source'],
-    plugins: [workspace],
+    alias: workspaceAliases,
     legalComments: 'none',
     metafile: true,
     logLevel: 'warning',

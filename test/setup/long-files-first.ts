@@ -12,6 +12,7 @@ const LONG: readonly string[] = [
   'packages/client/test/fencing/libraries.slow.test.ts',
   'test/distribution/frameworks.test.ts',
   'test/distribution/installs.test.mjs',
+  'test/distribution/reproducible.test.mjs',
   'test/distribution/three-machines.test.mjs',
   'test/distribution/busy-process.test.mjs',
   'test/distribution/replaced-package.test.mjs',
