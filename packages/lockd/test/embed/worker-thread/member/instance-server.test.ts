@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { cpSync } from 'node:fs';
+import { cpSync, realpathSync } from 'node:fs';
 import { get } from 'node:https';
 import os from 'node:os';
 import { secretTls } from '@lockd/client/node';
@@ -12,6 +12,8 @@ import { dialControl } from '../../../../src/embed/discovery/dial.ts';
 import { hostIn, readDirectoryId, renewDirectoryId } from '../../../../src/embed/discovery/directory-id.ts';
 import { recordSessionTtl } from '../../../../src/embed/discovery/session-ttls.ts';
 import { ApiClient } from '../../../../src/embed/kubernetes/api-client.ts';
+import { startListServer } from '../../../../src/embed/worker-thread/list/list-server.ts';
+import { openNote } from '../../../../src/embed/worker-thread/list/note-file.ts';
 import { Controller } from '../../../../src/embed/worker-thread/member/controller.ts';
 import {
   type InstanceConfiguration,
@@ -157,4 +159,23 @@ test("an instance in a pod reports the longest session TTL of the pod's clients,
     node: { nextFamily: including('kubernetes-'), isInPod: true },
   });
   expect(await open.mock.lastCall?.[0].discover()).toEqual([server.report().client]);
+});
+
+test('an instance with autoInit warns if its note in the home directory names another data directory', async () => {
+  const home = realpathSync(temporaryDirectory());
+  replaceBuiltin(os, 'homedir', () => home);
+  const configuration = { ...(await configure()), dataDir: home };
+  const note = await openNote({ ...configuration, home }, silentLogger);
+  await note?.write([{ id: 'lost', firstIndex: 1, dataDir: '/earlier', name: 'a' }]);
+  const warnings: string[] = [];
+  const server = await startListServer(
+    { ...configuration, fixedPeers: [`wss://${host}:${configuration.address.port}`] },
+    'list',
+    silentLogger,
+    (code, message) => warnings.push(`${code}: ${message}`),
+  );
+  onTestFinished(() => server.stop());
+  await expect
+    .poll(() => warnings)
+    .toContainEqual(expect.stringMatching(/^LOCKD_SEVERAL_DATA_DIRS: .* last ran in \/earlier with cluster lost/));
 });
