@@ -2,6 +2,8 @@
 import { describe, expect, test } from 'vitest';
 import { type InitEnvironment, type InitRequest, initCluster } from '../../../src/embed/discovery/init.ts';
 import type { LogSummary, Report } from '../../../src/embed/discovery/protocol.ts';
+import type { Backup } from '../../../src/embed/discovery/restore.ts';
+import { LockTable } from '../../../src/lock-table/lock-table.ts';
 import { clientOf, OLD, report, voter } from '../kubernetes/examples.ts';
 import { World } from '../kubernetes/world.ts';
 
@@ -384,5 +386,59 @@ describe('lockd init directly after the start of the instances', () => {
     const world = new World(empty('a'));
     world.withOtherSecret.add(clientOf('b'));
     expect(await outcomeOf(world)).toMatchObject(failure('unreachable', 'another secret'));
+  });
+});
+
+describe('an instance whose thread is blocked by a large lock table', () => {
+  const source = { header: undefined, clusterId: OLD.id, family: OLD.family, index: 1, term: 1 };
+  const backup: Backup = { path: 'file', source: { ...source, table: new LockTable(), clientAddresses: new Map() } };
+  const RESTORE: InitRequest = { pauseMs: 1000 };
+
+  /** `step` is an operation, or `start` for the first request after the bootstrap. */
+  function blockedIn(step: string, forMs: number): World {
+    const world = new World(empty('a'));
+    world.onRequest = (op, client) => {
+      const current = op === 'reserve' && world.bootstrap !== undefined ? 'start' : op;
+      if (current === step && world.blockedUntilMs.size === 0)
+        world.blockedUntilMs.set(client, world.clock.nowMs() + forMs);
+      return undefined;
+    };
+    return world;
+  }
+
+  test.each([
+    ['quarantine', AT_ONCE, {}],
+    ['bootstrap', RESTORE, { backup }],
+    ['start', RESTORE, { backup }],
+  ])('is awaited in the %s, and renewals do not pile up', async (step, request, more) => {
+    const world = blockedIn(step, 100_000);
+    expect((await init(world, request, 102_000, more)).outcome).toMatchObject({ leader: 'a:7101' });
+    expect(world.requests.filter(({ atMs }) => atMs > 1000 && atMs < 100_000)).toMatchObject([{ op: 'reserve' }]);
+  });
+
+  test('may take over 30 s to elect itself', async () => {
+    const world = new World(empty('a'));
+    world.onRequest = (op) =>
+      op === 'reserve' && world.clock.nowMs() < 60_000 ? { ok: true, ...empty('a') } : undefined;
+    expect((await init(world, RESTORE, 61_000, { backup })).outcome).toMatchObject({ leader: 'a:7101' });
+  });
+
+  test.each([
+    ['bootstrap', 'It may still create the cluster'],
+    ['start', 'It has created cluster old, so do not run the command again'],
+  ])('fails the command after two minutes in the %s, with what is known of the cluster', async (step, text) => {
+    const { outcome } = await init(blockedIn(step, 200_000), RESTORE, 122_000, { backup });
+    expect(outcome).toMatchObject(failure('failed', text));
+  });
+
+  test('is not assumed without a log or a backup', async () => {
+    const { outcome } = await init(blockedIn('bootstrap', 200_000), {}, 13_000);
+    expect(outcome).toMatchObject(failure('failed', 'stopped responding'));
+  });
+
+  test('is not assumed in the pause, where a silent connection is replaced', async () => {
+    const world = new World(survivor('a'));
+    const { outcome } = await duringPause(world, REPLACE, () => world.sockets.get(clientOf('a'))?.removeAllListeners());
+    expect([outcome, quarantines(world)]).toMatchObject([{ leader: 'a:7101' }, ['a', 'a']]);
   });
 });

@@ -29,6 +29,8 @@ export class World {
   readonly summaries = new Map<string, Partial<LogSummary>>();
   /** Client URLs whose connections the code under test has closed. */
   readonly closed = new Set<string>();
+  /** Until when an instance's thread is blocked, which delays its answers. By client URL. */
+  readonly blockedUntilMs = new Map<string, number>();
   /** Called before an instance answers. A result replaces the answer. */
   onRequest = (_op: string, _client: string): object | undefined => undefined;
   /** Called before the fake API answers a pod list request. */
@@ -125,7 +127,10 @@ export class World {
       const isRefused = op === 'reserve' && this.reserved.has(client);
       const result = isRefused ? { ok: false, reason: 'reserved', message: 'in progress' } : { ok: true, ...answer };
       const response = JSON.stringify([['result', id, this.onRequest(op, client) ?? result]]);
-      queueMicrotask(() => socket.emit('message', response));
+      const respond = (): void => void socket.emit('message', response);
+      const delayMs = (this.blockedUntilMs.get(client) ?? 0) - this.clock.nowMs();
+      if (delayMs > 0) this.clock.after(delayMs, respond);
+      else queueMicrotask(respond);
     };
     queueMicrotask(() => {
       if (this.withOtherSecret.has(client)) socket.emit('error', { code: OTHER_SECRET, message: 'untrusted' });

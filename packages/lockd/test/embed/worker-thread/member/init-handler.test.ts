@@ -71,6 +71,16 @@ test('lockd init’s exclusive reservation of an instance expires unless it is r
   expect(handler.isReserved).toBe(false);
 });
 
+test('a reservation outlasts a blocked thread, which could read no renewal, and still expires afterwards', () => {
+  const { clock, handler, own } = setUp();
+  handler.reserve(own);
+  clock.freeze(6 * RESERVATION_MS);
+  clock.advance(RESERVATION_MS / 2);
+  expect(handler.isReserved).toBe(true);
+  clock.advance(RESERVATION_MS / 2);
+  expect(handler.isReserved).toBe(false);
+});
+
 test('an instance refuses to stop its node or create a cluster for a lockd init that has not reserved the instance first', async () => {
   const { member, handler, own, other } = setUp();
   const refusals = [{ reason: 'not-reserved' }, { reason: 'not-reserved' }];
