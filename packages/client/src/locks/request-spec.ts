@@ -90,6 +90,8 @@ export function rewordRefusal(
     const name = ownName(wireName, refusal.code === 'LOCKD_UNAUTHORIZED' ? '' : prefix);
     if (name !== wireName) message = message.replace(JSON.stringify(wireName), () => JSON.stringify(name));
   }
+  // The lock table cannot reword this, because its refusals are part of the replicated state.
+  message = message.replace(/ itself and would wait for ever: [^"]*$/, ', so it would wait for itself');
   if (refusal.code === 'LOCKD_SELF_DEADLOCK') message += ` (${waysOut(typeof wireNames === 'string')})`;
   const blocker = refusal.code === 'LOCKD_BUSY' ? describeBlocker(refusal.detail ?? {}, ownSession) : undefined;
   return { ...refusal, message: blocker === undefined ? message : `${message}: ${blocker}` };

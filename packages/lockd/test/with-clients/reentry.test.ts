@@ -26,6 +26,13 @@ test.each([
   },
 );
 
+test("the cluster's refusal of a nested acquire names only the remedies of the SDK", async () => {
+  const tracking = await cluster.connect({ trackHolding: true });
+  await expect(cluster.advanceUntil(tracking.withLock('x', () => tracking.acquire('x')))).rejects.toThrow(
+    /^the caller holds "x", so it would wait for itself \(if the enclosing call/,
+  );
+});
+
 test('the lease of a re-entry is extended independently of the outer lock', async () => {
   const outer = await client.acquire('x');
   const inner = await client.acquire('x', { reentrant: outer, lease: '2s' });
