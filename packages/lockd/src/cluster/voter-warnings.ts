@@ -19,7 +19,7 @@ export function voterWarnings(
     if (voter.silentMs >= FAILED_AFTER_MS)
       return membershipCondition(
         `silent ${voter.name}`,
-        `voter ${voter.name} does not respond, and one more failure stops the cluster. Restart that instance, or start another one`,
+        `voter ${voter.name} does not respond, and one more failure stops the cluster. Check that instance and its disk, or start another one`,
       );
     if (voter.stalledMs >= FAILED_AFTER_MS && isQuorumStalled(voters))
       return membershipCondition(

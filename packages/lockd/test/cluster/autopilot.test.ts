@@ -157,7 +157,7 @@ describe("the leader's view of the members", () => {
     });
     expect([tick(450), tick(50)]).toEqual([[], ['add-voter e, add-learner C']]);
     expect(autopilot.warnings()).toMatchObject([
-      { subject: 'silent C', message: expect.stringContaining('voter C does not respond') },
+      { subject: 'silent C', message: expect.stringMatching(/^voter C does not respond.* Check that instance/) },
     ]);
     status.isReady = false;
     expect(autopilot.warnings()).toEqual([]);

@@ -137,7 +137,7 @@ function describePause(countdown: string, last: Use | undefined): string {
 /** Names the address, because the status of other instances includes the leader's warnings. */
 function describeLoss(earlier: Use | undefined, address: string): string {
   if (earlier === undefined)
-    return `${EXPECTED_AT_FIRST} Otherwise all records are gone, and old data directories must not be put back: see ${RESTORE_GUIDE}`;
+    return `${EXPECTED_AT_FIRST} If this is the first deploy, you need to do nothing. If these instances had a cluster before, the new one lacks its records, and old data directories must not be put back: see ${RESTORE_GUIDE}`;
   return `It lacks the \`once\` records, keyed locks and records of schedules of cluster ${earlier.id}, which ${address} had in ${earlier.dataDir}. Do not start on that data again, because fencing tokens would fall. If you need the records, restore from it, or from a backup: see ${RESTORE_GUIDE}`;
 }
 

@@ -80,7 +80,7 @@ test('a first start has two warnings, and a restart has none', async () => {
   expectWarnings(
     machines,
     '^LOCKD_CREATING_CLUSTER: no cluster exists yet',
-    `^LOCKD_NEW_CLUSTER: .*${EXPECTED_AT_FIRST}`,
+    `^LOCKD_NEW_CLUSTER: .*${EXPECTED_AT_FIRST} If this is the first deploy, you need to do nothing`,
   );
   await machines.restart(ABC, '/1');
   await machines.healthy();
