@@ -1,5 +1,6 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import { type ConfigurationChange, membersOf, type NodeId } from '@lockd/raft';
+import { counted } from '../support/counted.ts';
 import {
   ASK_LEADER,
   type Cluster,
@@ -155,7 +156,7 @@ export class PromoteMember extends MemberChange {
     if (!isReplicating || lag > OPERATION_LIMITS.promoteLagEntries) {
       return refused(
         'not-caught-up',
-        `${node} has ${Math.floor(progress * 100)} % of the log and lacks ${lag} entries: wait until it has caught up (lockd member promote ${node} --wait)`,
+        `${node} has ${Math.floor(progress * 100)} % of the log and lacks ${counted(lag, 'entry', 'entries')}: wait until it has caught up (lockd member promote ${node} --wait)`,
         { progress, lag },
       );
     }
@@ -209,7 +210,7 @@ export class RemoveMember extends MemberChange {
       const missing = remaining.filter((voter) => !reachable.includes(voter));
       return refused(
         'quorum-at-risk',
-        `without ${node} only ${reachable.length} of ${remaining.length} voters would be available (${missing.join(', ')} unreachable or stalled), which is not a quorum: bring them back or remove them first (lockd member remove ${missing[0]}), or pass --force`,
+        `without ${node} only ${reachable.length} of ${counted(remaining.length, 'voter')} would be available (${missing.join(', ')} unreachable or stalled), which is not a quorum: bring them back or remove them first (lockd member remove ${missing[0]}), or pass --force`,
         { missing },
       );
     }

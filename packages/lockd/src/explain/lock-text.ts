@@ -13,6 +13,7 @@ import {
   printable,
   type ReservationInfo,
 } from '@lockd/client/protocol';
+import { counted } from '../support/counted.ts';
 import { durationText, elapsedText } from '../support/duration-text.ts';
 import { shellWord } from '../support/shell-word.ts';
 import { ownerText } from './owner-text.ts';
@@ -313,7 +314,7 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
     const held = since(holder.since);
     const permits = holder.permits === undefined ? '' : ` with ${holder.permits} permits`;
     const others = info.holderCount > 1 ? `, and by ${info.holderCount - 1} more` : '';
-    const limit = info.limit === null ? '' : ` It is a semaphore with ${info.limit} permits.`;
+    const limit = info.limit === null ? '' : ` It is a semaphore with ${counted(info.limit, 'permit')}.`;
     const revoked = forced === undefined ? '' : ` A permit is in ${forced}.`;
     const gone =
       holder.isDisconnected === true

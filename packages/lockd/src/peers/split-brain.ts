@@ -1,5 +1,6 @@
 import { printable } from '@lockd/client/protocol';
 import type { Quarantine, RecoveryStanding, Standing } from '@lockd/raft/node';
+import { counted } from '../support/counted.ts';
 
 /** A node in a handshake between two different clusters, with the facts that decide which of the two must stop. */
 export interface Side {
@@ -24,7 +25,7 @@ export function quarantineAfter(own: Side, other: Side, isDialled: boolean): Qua
     if (!isDialled || !other.listsOther || !isOutvoted) return undefined;
     return {
       cause: 'bootstrapped-again',
-      reason: `this node bootstrapped cluster ${own.clusterId} from --initial-cluster, but ${theirs}, which has a leader, ${other.standing.voters} voters and a member named ${own.name}`,
+      reason: `this node bootstrapped cluster ${own.clusterId} from --initial-cluster, but ${theirs}, which has a leader, ${counted(other.standing.voters, 'voter')} and a member named ${own.name}`,
     };
   }
   if (!own.listsOther && !other.listsOther) return undefined;

@@ -2,6 +2,7 @@ import { LIMITS } from '@lockd/client/protocol';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { IDENTITY_LEVEL } from '../lock-table/state/identity.ts';
 import type { Credential } from '../security/credential.ts';
+import { counted } from '../support/counted.ts';
 import { InFlight } from './in-flight.ts';
 
 /**
@@ -30,7 +31,7 @@ export class Quotas {
     // A re-entry becomes an ordinary acquire if its outer lock is released before it is applied. So re-entries also
     // need a limit, which is far above the quota.
     if (names === 0 ? used <= 2 * quota + LIMITS.window : used + names <= quota) return undefined;
-    return `credential "${name}" holds or waits for ${used} locks, and ${Math.max(names, 1)} more would exceed its quota of ${quota}: release locks, or raise "quota" in the access file`;
+    return `credential "${name}" holds or waits for ${counted(used, 'lock')}, and ${Math.max(names, 1)} more would exceed its quota of ${quota}: release locks, or raise "quota" in the access file`;
   }
 
   /** Counts `names` locks toward the credential's quota while `isPending` returns true. */

@@ -16,6 +16,7 @@ import type { AccessFile } from '../security/access-file.ts';
 import type { Credential } from '../security/credential.ts';
 import { NO_CREDENTIAL, RecordAccounts } from '../security/record-accounts.ts';
 import type { Clock } from '../support/clock.ts';
+import { counted } from '../support/counted.ts';
 import type { Logger } from '../support/log.ts';
 import { InFlight } from './in-flight.ts';
 import { type MemoryGuard, type MemoryUse, memoryText, WARN_EVERY_MS } from './memory-guard.ts';
@@ -89,7 +90,7 @@ export function recordRefusal(demand: RecordDemand, room: RecordRoom): RecordRef
   const open = free + Math.floor((limit - usable) * reserve);
   const share = Math.floor(open / memberCount) + (isLeader ? open % memberCount : 0);
   if (demand.records > 0 && inFlight + demand.records > share) {
-    const message = `the cluster refuses new jobs and latches, because it is at its limit of ${usable} completions (records of finished jobs) and latches: ${stored} are stored, and ${reserved + inFlight} are reserved for running and waiting jobs. Locks still work. Try again when some have expired. Use ${FEWER_RECORDS}`;
+    const message = `the cluster refuses new jobs and latches, because it is at its limit of ${usable} completions (records of finished jobs) and latches: ${counted(stored, 'is', 'are')} stored, and ${counted(reserved + inFlight, 'is', 'are')} reserved for running and waiting jobs. Locks still work. Try again when some have expired. Use ${FEWER_RECORDS}`;
     return { cause: 'count', message };
   }
   const lenience = demand.records === 0 ? LATCH_LENIENCE : 1;

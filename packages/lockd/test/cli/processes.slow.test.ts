@@ -268,13 +268,15 @@ describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS 
   });
 
   test('after the kill that lockd cluster suggests, it names the new leader, and its dashboards work', async () => {
-    const cluster = new LockdProcess((await clusterFlags('tour', '-o', 'text')).args);
+    const underNpm = { npm_lifecycle_event: 'start', npm_config_user_agent: 'npm/11.0.0' };
+    const cluster = new LockdProcess((await clusterFlags('tour', '-o', 'text')).args, underNpm);
     onTestFinished(async () => void (await cluster.stop()));
     const printed = (pattern: RegExp) => until(String(pattern), () => pattern.exec(cluster.stdout) ?? undefined);
     const [, leader, first, suggested] = await printed(/pid (\d+) +\(leader\).*Dashboard: (\S+).*kill -9 (\d+)\n/s);
     expect(suggested).toBe(leader);
     process.kill(Number(leader), 'SIGKILL');
     const [, next, second] = await printed(/is the new leader \(pid (\d+)\).*\nDashboard: (\S+)\n/);
+    expect(cluster.stdout).toContain('npm start -- --restart');
     expect((await fetch(String(first))).status).toBe(200);
     process.kill(Number(next), 'SIGKILL');
     await printed(/With 2 of 3 voters down, there is no quorum/);

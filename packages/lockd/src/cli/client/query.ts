@@ -7,6 +7,7 @@ import {
 } from '@lockd/client/protocol';
 import { originalTexts } from '../../explain/original-texts.ts';
 import { realClock } from '../../support/clock.ts';
+import { counted } from '../../support/counted.ts';
 import { detailsOf, NodeConnection, reasonOf } from '../../support/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { printError } from '../common/output.ts';
@@ -80,7 +81,10 @@ function filterNote(credential: CredentialInfo | undefined): string | undefined 
   if (!Array.isArray(credential?.prefixes) || credential.prefixes[0] === '') return undefined;
   const { name, prefixes, prefixCount } = credential;
   const listed = prefixes.map((prefix) => printable(originalName(String(prefix)), 'name')).join(', ');
-  const more = prefixCount > prefixes.length ? ` and ${prefixCount - prefixes.length} more prefixes` : '';
+  const more =
+    prefixCount > prefixes.length
+      ? ` and ${counted(prefixCount - prefixes.length, 'more prefix', 'more prefixes')}`
+      : '';
   const visible = prefixes.length === 0 ? 'no locks' : `only locks that start with ${listed}${more}`;
   return `lockd: this answer is filtered: credential "${name}" may see ${visible}`;
 }

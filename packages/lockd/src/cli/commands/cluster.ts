@@ -11,6 +11,7 @@ import { CLUSTER_FLAGS, DEFAULTS } from '../../config/settings.ts';
 import { ownCredentials } from '../../gateway/credentials.ts';
 import { makeDataDirectory } from '../../storage/data-directory.ts';
 import { pause, realClock } from '../../support/clock.ts';
+import { counted } from '../../support/counted.ts';
 import { LOCKD } from '../../support/executable.ts';
 import { askNode, type NodeAnswer } from '../../support/node-connection.ts';
 import { shellWord } from '../../support/shell-word.ts';
@@ -183,7 +184,7 @@ class ClusterRun {
         ? ''
         : this.#restarts
           ? ' Restarting it.'
-          : ' Use --restart to restart nodes automatically.';
+          : ` Use --restart to restart nodes automatically${withNpm('--restart')}.`;
       this.#print(
         { event: 'node-exited', name: node.name, pid: child.pid, code, signal },
         `${node.name} (pid ${child.pid}) ${how}.${next}`,
@@ -305,7 +306,11 @@ class ClusterRun {
   #printNoQuorum(down: number, voters: number): void {
     this.#leader = undefined;
     const advice = this.#restarts ? '' : ' Press Ctrl-C, and start the cluster again.';
-    print('', `With ${down} of ${voters} voters down, there is no quorum, and no lock is granted.${advice}`, '');
+    print(
+      '',
+      `With ${down} of ${counted(voters, 'voter')} down, there is no quorum, and no lock is granted.${advice}`,
+      '',
+    );
   }
 
   #pidOf(name: string): number | undefined {
@@ -326,7 +331,7 @@ class ClusterRun {
     if (leader === null && voters.filter((voter) => names.includes(voter.name)).length * 2 <= voters.length) {
       this.#fail(
         'no majority',
-        `${whose}: start the same number of nodes (--nodes), or choose another --data-dir`,
+        `${whose}: start the same number of nodes (--nodes), or choose another --data-dir${withNpm(`--nodes ${members.length}`)}`,
         EXIT.unavailable,
       );
     }
@@ -347,7 +352,7 @@ class ClusterRun {
       (node) => `  ${node.name}  ${clientUrl(node)}  pid ${node.child?.pid}${node.name === leader ? '  (leader)' : ''}`,
     );
     return [
-      `lockd: ${this.#nodes.length} nodes are running, and ${leader} is the leader.`,
+      `lockd: ${counted(this.#nodes.length, 'node is', 'nodes are')} running, and ${leader} is the leader.`,
       ...lines,
       '',
       this.#dashboard(leader),
@@ -385,6 +390,12 @@ function tour(command: string, flag: string, leaderPid: number | undefined): rea
   ];
 }
 
+/** Under `npm start`, shows how to pass these flags, because npm keeps those that do not follow `--`. */
+function withNpm(flags: string): string {
+  const { npm_lifecycle_event: script, npm_config_user_agent: manager } = process.env;
+  return script === 'start' && manager?.startsWith('npm/') === true ? ` (npm start -- ${flags})` : '';
+}
+
 function clientUrl(node: ClusterNode): string {
   return `ws://${HOST}:${node.clientPort}`;
 }
@@ -402,7 +413,7 @@ function checkPort(port: number, node: string): Promise<void> {
       const reason = error.code === 'EADDRINUSE' ? 'is in use' : `cannot be used (${error.message})`;
       reject(
         new CommandFailure(
-          `port ${port} for ${node} ${reason}: is a cluster already running? Choose other ports with --client-port and --peer-port`,
+          `port ${port} for ${node} ${reason}: is a cluster already running? Choose other ports with --client-port and --peer-port${withNpm('--client-port PORT --peer-port PORT')}`,
           EXIT.listen,
         ),
       );

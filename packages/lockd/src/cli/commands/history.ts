@@ -12,6 +12,7 @@ import {
 } from '@lockd/client/protocol';
 import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
+import { counted } from '../../support/counted.ts';
 import { preciseDurationText } from '../../support/duration-text.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { limitOf, queryFor, withOriginalTexts } from '../client/query.ts';
@@ -147,7 +148,8 @@ function describeHistory(found: LockHistory, selection: Selection, wallMs: numbe
       lines.push(`Gap: holds that ended before ${localTime(gap.until)} may be missing.`);
     else lines.push(`Nothing is recorded before ${localTime(gap.until)}.`);
   }
-  if (gaps.length > GAPS_SHOWN) lines.push(`There are ${gaps.length - GAPS_SHOWN} earlier gaps: -o json lists them.`);
+  if (gaps.length > GAPS_SHOWN)
+    lines.push(`Not shown: ${counted(gaps.length - GAPS_SHOWN, 'earlier gap')}. -o json lists all.`);
   const version = isPrefix || isLostOnly ? '0.4.0' : '0.3.0';
   if (missingNodes.length > 0)
     lines.push(

@@ -3,6 +3,7 @@ import { HOLD_METADATA, printable } from '@lockd/client/protocol';
 import { isBreak, keyList, RECOVERED, reservedText } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
+import { counted } from '../../support/counted.ts';
 import { durationText, elapsedText } from '../../support/duration-text.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
@@ -58,7 +59,7 @@ function stateOf({ holders: [holder], holderCount, waiterCount, reservations: [r
 
 function describe(info: NameInfo): readonly string[] {
   const lines = [
-    `${printable(info.name, 'name')}: ${info.kind}${info.limit === null ? '' : ` with ${info.limit} permits`}`,
+    `${printable(info.name, 'name')}: ${info.kind}${info.limit === null ? '' : ` with ${counted(info.limit, 'permit')}`}`,
   ];
   if (info.holders.length === 0) lines.push('  nobody holds it');
   for (const holder of info.holders) {
@@ -82,8 +83,9 @@ function describe(info: NameInfo): readonly string[] {
   const holders = info.holderCount - info.holders.length;
   const waiters = info.waiterCount - info.waiters.length;
   const reservations = (info.reservationCount ?? 0) - (info.reservations?.length ?? 0);
-  if (holders > 0 || waiters > 0) lines.push(`  not shown: ${holders} more holders, ${waiters} more waiters`);
-  if (reservations > 0) lines.push(`  not shown: ${reservations} more reservations`);
+  if (holders > 0 || waiters > 0)
+    lines.push(`  not shown: ${counted(holders, 'more holder')}, ${counted(waiters, 'more waiter')}`);
+  if (reservations > 0) lines.push(`  not shown: ${counted(reservations, 'more reservation')}`);
   return [...lines, ...describeJobs(info)];
 }
 
@@ -99,7 +101,7 @@ function describeJobs({
     return `  key ${printable(key, 'name')} completed${age}, kept for another ${durationText(restMs)}`;
   });
   if (completionCount > completions.length)
-    lines.push(`  not shown: ${completionCount - completions.length} older keys`);
+    lines.push(`  not shown: ${counted(completionCount - completions.length, 'older key')}`);
   if (latch !== undefined)
     lines.push(
       `  latch: ${latch.counted} counted (${keyList(latch.keys, latch.counted)}), resets in ${durationText(latch.restMs)}`,
@@ -107,7 +109,7 @@ function describeJobs({
   for (const waiter of latchWaiters)
     lines.push(`  waiting for the latch to count ${waiter.count}${ageText(waiter.since)}: ${ownerText(waiter)}`);
   if (latchWaiterCount > latchWaiters.length)
-    lines.push(`  not shown: ${latchWaiterCount - latchWaiters.length} more waiters of the latch`);
+    lines.push(`  not shown: ${counted(latchWaiterCount - latchWaiters.length, 'more waiter')} of the latch`);
   return lines;
 }
 

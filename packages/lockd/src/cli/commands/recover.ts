@@ -14,6 +14,7 @@ import { dialPeer, speaksTls } from '../../peers/dial.ts';
 import { isInUse, restrictUmask } from '../../storage/data-directory.ts';
 import { asOwnerOf, ownerOf } from '../../storage/directory-owner.ts';
 import { isoTime, pause, realClock } from '../../support/clock.ts';
+import { counted } from '../../support/counted.ts';
 import { askNode, type NodeAnswer } from '../../support/node-connection.ts';
 import { type Access, accessOf } from '../client/access.ts';
 import { endpointsOf } from '../client/target.ts';
@@ -218,8 +219,8 @@ function printLosses(path: string, source: RecoverySource, pauseMs: number, sett
   const when = header === undefined ? '' : `, made at ${isoTime(header.madeMs)}`;
   print(
     `Recovering a new cluster from ${path}: entry ${index} of cluster ${source.clusterId ?? '(not known)'}${when}.`,
-    `Lost: all sessions (${sessions} are known), all locks (${held} held) and all waiting requests (${waiting}).`,
-    `Kept: ${completions} records of \`once\` jobs and schedules, and all reservations (periods in which a lock is not granted, such as minHold and lockDelay).`,
+    `Lost: all sessions (${sessions} known), all locks (${held} held) and all waiting requests (${waiting}).`,
+    `Kept: ${counted(completions, 'record')} of \`once\` jobs and schedules, and all reservations (periods in which a lock is not granted, such as minHold and lockDelay).`,
     ...(header === undefined ? [] : ['`once` jobs that were completed after the backup will run again.']),
     ...keyedReservations(coverage, withoutExpiry),
     ...pauseAssumptions(coverage),

@@ -1,5 +1,6 @@
 import { conditionText, sharedConditions } from '../../explain/conditions.ts';
 import { pause, realClock } from '../../support/clock.ts';
+import { counted } from '../../support/counted.ts';
 import { askCluster } from '../client/admin-client.ts';
 import { type ClusterStatus, type StatusRow, statusExitCode } from '../client/cluster-status.ts';
 import { withClient } from '../client/connection.ts';
@@ -86,7 +87,7 @@ export function judge(voters: readonly Voter[], nodes: readonly StatusRow[]): Ch
     if (problem !== undefined) problems.push(`${name} ${problem}`);
     else if (row !== undefined) healthy.push(row);
   }
-  const count = `${healthy.length} of ${voters.length} voters are healthy, and a quorum needs ${quorum}`;
+  const count = `${healthy.length} of ${counted(voters.length, 'voter is', 'voters are')} healthy, and a quorum needs ${quorum}`;
   const summary = problems.length === 0 ? count : `${count} (${problems.join('; ')})`;
   if (healthy.length <= quorum) return refusal(summary);
   const obstacles = restartObstacles(nodes);

@@ -6,6 +6,7 @@ import { damageRemedy } from '../../node/remedies.ts';
 import { directoriesNear, logDirectory, restrictUmask } from '../../storage/data-directory.ts';
 import { asOwnerOf } from '../../storage/directory-owner.ts';
 import { isListeningInDirectory } from '../../storage/directory-socket.ts';
+import { counted } from '../../support/counted.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
@@ -49,10 +50,10 @@ function describe(dataDir: string, verdict: Awaited<ReturnType<typeof verifyDire
       return [`Empty: no node has stored data in ${dataDir}.`];
     case 'whole':
       return [
-        `Whole: ${dataDir} is intact, and contains everything that the node has acknowledged.`,
-        `  instance ${verdict.instanceId} of cluster ${verdict.clusterId ?? '(not known yet)'}, started ${verdict.starts} times`,
-        `  term ${verdict.term}, log to index ${verdict.lastIndex}, snapshot at ${verdict.snapshotIndex}, ${verdict.entries} entries after it`,
-        `  ${verdict.files} files, ${(verdict.byteLength / 1_048_576).toFixed(1)} MiB`,
+        `The data directory ${dataDir} is intact, and contains everything that the node has acknowledged.`,
+        `  instance ${verdict.instanceId} of cluster ${verdict.clusterId ?? '(not known yet)'}, started ${counted(verdict.starts, 'time')}`,
+        `  term ${verdict.term}, log to index ${verdict.lastIndex}, snapshot at ${verdict.snapshotIndex}, ${counted(verdict.entries, 'entry', 'entries')} after it`,
+        `  ${counted(verdict.files, 'file')}, ${(verdict.byteLength / 1_048_576).toFixed(1)} MiB`,
         ...verdict.leftovers.map((name) => `  left over, will be removed at the next start: ${name}`),
         ...(verdict.quarantine === undefined
           ? []

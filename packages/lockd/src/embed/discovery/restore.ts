@@ -4,6 +4,7 @@ import { pauseAfter, pauseCoverage } from '../../backup/pause.ts';
 import type { RecoverySource } from '../../backup/recovery-source.ts';
 import { oldSpaceMibFor } from '../../node/table-budget.ts';
 import { isoTime } from '../../support/clock.ts';
+import { counted } from '../../support/counted.ts';
 import { ControlConnection, type Dialer } from './control-connection.ts';
 import { shortList } from './discovery-result.ts';
 import { InitError } from './init-error.ts';
@@ -32,7 +33,7 @@ export function describeBackup({ path, source: { header, index, clusterId, table
   const when = header === undefined ? '' : `, made at ${isoTime(header.madeMs)}`;
   return [
     `Restoring ${path}: entry ${index} of cluster ${clusterId ?? '(not known)'}${when}.`,
-    `Kept: ${table.counters().completions} records of \`once\` jobs and schedules. Held locks are lost, and jobs that were completed after that entry will run again.`,
+    `Kept: ${counted(table.counters().completions, 'record')} of \`once\` jobs and schedules. Held locks are lost, and jobs that were completed after that entry will run again.`,
   ];
 }
 

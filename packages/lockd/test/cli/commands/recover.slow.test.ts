@@ -73,7 +73,7 @@ describe('lockd backup and recover (built package)', () => {
     expect(code).toBe(0);
     expect(JSON.parse(stdout)).toMatchObject({ sessions: 1, held: 1, completions: 1, members: ['n1'], node: 'n1' });
     expect((await lockd('backup', '--inspect', at('backup'))).stdout).toMatch(
-      /^Whole: .*\n.* at level .*\n.*1 locks held.*\n.*\nIt can be recovered/,
+      /^The backup .* is intact: .*\n.* at level .*\n.*1 lock held.*\n.*\nIt can be recovered/,
     );
   });
 
