@@ -19,6 +19,7 @@ describe('CLI flags in the manual', () => {
   const flags = found(definitions, /--[a-z][a-z-]+/g);
   const flagsOfOthers = [
     '--access',
+    '--create-home',
     '--disable-warning',
     '--entrypoint',
     '--from-literal',
@@ -39,9 +40,12 @@ describe('CLI flags in the manual', () => {
     '--require',
     '--rm',
     '--scale',
+    '--shell',
     '--signal',
+    '--system',
     '--tag',
     '--user',
+    '--user-group',
     '--watch',
     '--world',
   ];

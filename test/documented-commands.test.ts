@@ -18,27 +18,10 @@ const LOCKD = 'packages/lockd/bin/lockd.js';
 
 /** Other programs that a page may tell a reader to run. */
 const PROGRAMS = new Set([
-  'apt-get',
-  'cd',
-  'chmod',
-  'curl',
-  'tar',
-  'docker',
-  'export',
-  'kill',
-  'fly',
-  'kubectl',
-  'mkdir',
-  'mv',
-  'node',
-  'npm',
-  'npx',
-  'pnpm',
-  'rm',
-  'ssh',
-  'sudo',
-  'wait',
-  'yarn',
+  ...['.', 'cd', 'echo', 'export', 'for', 'kill', 'set', 'trap', 'unset', 'wait'],
+  ...['chmod', 'chown', 'cp', 'find', 'grep', 'install', 'mkdir', 'mv', 'rm', 'sh', 'sleep', 'tar'],
+  ...['apt-get', 'curl', 'openssl', 'scp', 'ssh', 'sudo', 'systemctl', 'useradd'],
+  ...['docker', 'fly', 'kubectl', 'lockd-backup', 'node', 'npm', 'npx', 'pnpm', 'yarn'],
 ]);
 
 /** The commands in a page's shell blocks and inline code. Optional arguments in brackets are included. */

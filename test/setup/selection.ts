@@ -65,7 +65,6 @@ export const full = [
   'jepsen-style-tests/test/acceptance/copies.slow.test.ts',
   'jepsen-style-tests/test/acceptance/disks.slow.test.ts',
   'jepsen-style-tests/test/acceptance/ending-sessions.slow.test.ts',
-  'jepsen-style-tests/test/acceptance/operating-pages.slow.test.ts',
   'jepsen-style-tests/test/real-run.slow.test.ts',
   'jepsen-style-tests/test/sim/skipped-parts.slow.test.ts',
   'packages/client/test/api/many-jobs.slow.test.ts',
@@ -78,4 +77,5 @@ export const full = [
   'packages/raft/test/log/large-log.slow.test.ts',
   'test/distribution/busy-process.test.mjs',
   'test/distribution/replaced-package.test.mjs',
+  'test/distribution/standalone.test.mjs',
 ];

@@ -19,12 +19,12 @@ const STANDALONE = readPage('docs/deploy/standalone.md');
 const execute = promisify(execFile);
 
 describe('the README and the guides, as written', () => {
-  test('the snippet and commands for the local cluster work against a running cluster', async () => {
+  test('the README’s connect program and the commands for the local cluster work against a running cluster', async () => {
     await withRealCluster(async ({ endpoints }) => {
       // Replace only the addresses in the snippet, because the default ports may be in use.
-      const snippet = block(STANDALONE, 'js', 'invoice:7').replace(
-        /endpoints: \[[^\]]*\]/,
-        `endpoints: ${JSON.stringify(endpoints)}`,
+      const snippet = block(README, 'js', 'connect(').replaceAll(
+        /127\.0\.0\.1:710(\d)/g,
+        (_, node) => `${endpoints[node - 1]?.replace('ws://', '')}`,
       );
       const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
       writeFileSync(file, snippet);

@@ -112,6 +112,10 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     expect((await run<Promise<HeldLock>>(code, { lock })).holdCount).toBe(2);
     await expect(until(client.acquire('x', { wait: '1s' }))).rejects.toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
   },
+  'lock.token': async (code) => {
+    const first = await client.withLock('x', (lock) => run<number>(code, { lock }));
+    expect(run(code, { lock: await other.acquire('x') })).toBeGreaterThan(first);
+  },
   'lock.release()': async (code) => {
     const lock = await client.acquire('x');
     await cluster.loseLock('x');
