@@ -5,6 +5,7 @@ import { isBuiltin } from 'node:module';
 import { join, relative, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
+import { applyEdits, type Edit } from '../sim/planted/edit.ts';
 import { UsageError } from '../usage.ts';
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
@@ -20,7 +21,7 @@ export const RELEASES: Readonly<Record<string, string>> = JSON.parse(
 );
 
 /** Builds the worker of a release, a commit or `CHECKOUT` in a new `folder`, and resolves to its path. */
-export async function bundleWorker(version: string, folder: string): Promise<string> {
+export async function bundleWorker(version: string, folder: string, planted?: Edit): Promise<string> {
   mkdirSync(folder);
   const tree = version === CHECKOUT ? ROOT : extract(RELEASES[version] ?? version, folder);
   const outfile = join(folder, 'worker.mjs');
@@ -34,7 +35,7 @@ export async function bundleWorker(version: string, folder: string): Promise<str
     format: 'esm',
     target: 'node20',
     conditions: ['lockd-source'],
-    plugins: [packagesOf(tree)],
+    plugins: [packagesOf(tree), ...(planted === undefined ? [] : [plant(tree, planted)])],
     logLevel: 'silent',
   });
   return outfile;
@@ -47,6 +48,16 @@ function extract(commit: string, folder: string): string {
   execFileSync('tar', ['-xf', 'sources.tar'], { cwd: folder });
   for (const path of COMMON) cpSync(join(ROOT, path), join(folder, path), { recursive: true });
   return folder;
+}
+
+function plant(tree: string, edit: Edit): Plugin {
+  const file = join(tree, 'packages', `${edit.module}.ts`);
+  const contents = applyEdits(readFileSync(file, 'utf8'), [edit]);
+  return {
+    name: 'plant',
+    setup: (bundler) =>
+      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => (path === file ? { contents, loader: 'ts' } : undefined)),
+  };
 }
 
 /** Takes lockd's packages from `tree`, and their dependencies and generated pages from this checkout. */

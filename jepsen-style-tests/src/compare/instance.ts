@@ -41,16 +41,27 @@ export class Instance {
   close(): void {
     if (!this.process.isAlive) return;
     this.workload.stop();
-    this.#stage.after(GRACE_MS, () => this.kill());
+    this.#stage.after(GRACE_MS, () => this.#exit());
     this.#stage.after(this.#chance.below(50), async () => {
       this.#started?.clustered.leave(HANDOVER_MS);
       await this.#started?.client.close();
       await this.#started?.clustered.stop();
-      this.kill();
+      this.#exit();
     });
   }
 
-  kill(): void {
+  crash(): void {
+    this.#stage.awaitLockOf(this.workload);
+    this.#exit();
+  }
+
+  cutOff(): void {
+    this.#stage.awaitLockOf(this.workload);
+    this.workload.stop();
+    this.#stage.context.internet.isolate([this.host]);
+  }
+
+  #exit(): void {
     if (!this.process.isAlive) return;
     this.#stage.log(this.host, 'ends');
     this.workload.stop();
@@ -60,6 +71,7 @@ export class Instance {
   }
 
   async #embed(): Promise<void> {
+    const firstWait = this.#stage.beginWait('firstLock');
     const peers = { type: 'dns', name: 'shop' } as const;
     const unset = { secrets: [], advertise: undefined, log: undefined };
     const node = { failureDomain: undefined, minVoters: undefined };
@@ -67,7 +79,7 @@ export class Instance {
     const clustered = await Clustered.start(settings, peers, this.#machine());
     const { transport } = clustered.target;
     const call = { name: 'embed', embedding: transport[EMBEDDING] };
-    this.#started = { clustered, client: await this.workload.start(clustered.target, call) };
+    this.#started = { clustered, client: await this.workload.start(firstWait, clustered.target, call) };
   }
 
   #machine(): Machine {

@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { type Arguments, readArguments, UsageError, wholeNumber } from '../usage.ts';
 import { reasonToAccept } from './accepted.ts';
 import { bundleWorker, CHECKOUT, RELEASES } from './bundle.ts';
-import { ROWS } from './rows.ts';
-import { judge, type Run, type Verdict } from './verdict.ts';
+import { REGRESSIONS, type Regression } from './planted.ts';
+import { ROWS, type Row } from './rows.ts';
+import { judge, MEASURES, RULES, type Run, type Verdict } from './verdict.ts';
 import { Version } from './version.ts';
 
 const USAGE = `usage: npm run compare -- [options]
@@ -18,6 +19,7 @@ Compares the availability of two versions in simulation. A version is a release 
   --seed N             the first seed (default: 1)
   --against-seed N     another first seed for the version of --against
   --confirm N          the number of seeds for a row that differs (default: 10)
+  --planted NAME       plant a regression in the candidate, to test the comparison
   --trace              print the events of the candidate's runs
 
 Exits with 1 if a row is worse and not accepted, and with 2 for an invalid command line.`;
@@ -30,37 +32,41 @@ const OPTIONS = {
   seed: TEXT,
   'against-seed': TEXT,
   confirm: TEXT,
+  planted: TEXT,
   trace: { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
 } as const;
 const MAX_SEED = 2 ** 40;
-const COLUMN_WIDTHS = [36, 5, 10, 12, 14];
+const TITLES = MEASURES.map((measure) => RULES[measure].title);
+const COLUMN_WIDTHS = [37, 5, ...TITLES.map(({ length }) => Math.max(length, 12))];
 
 function print(...cells: string[]): void {
   const line = cells.map((cell, at) => cell.padEnd(COLUMN_WIDTHS[at] ?? 0)).join('  ');
   process.stdout.write(`${line.trimEnd()}\n`);
 }
 
-function cellsOf({ before, after, seeds }: Verdict): string[] {
-  const both = [before, after];
-  return [
-    String(seeds),
-    both.map(({ locks }) => locks).join(' -> '),
-    both.map(({ quorums }) => quorums).join(' -> '),
-    `${both.map(({ pauseMs }) => (pauseMs / 1000).toFixed(1)).join(' -> ')} s`,
-  ];
+function cellsOf({ before, after }: Verdict): string[] {
+  return MEASURES.map((measure) =>
+    [before, after].map((outcome) => RULES[measure].format(outcome[measure])).join(' -> '),
+  );
 }
 
-function rowsMatching(text: string): string[] {
+function regressionNamed(text: string): Regression {
+  const found = REGRESSIONS.find(({ name }) => name === text);
+  if (found === undefined)
+    throw new UsageError(`--planted takes one of these:\n${REGRESSIONS.map(({ name }) => name).join('\n')}`);
+  return found;
+}
+
+function rowsMatching(text: string): [string, Row][] {
   let pattern: RegExp;
   try {
     pattern = new RegExp(text);
   } catch (error) {
     throw new UsageError(`--rows: ${(error as Error).message}`);
   }
-  const names = [...ROWS.keys()];
-  const rows = names.filter((row) => pattern.test(row));
-  if (rows.length === 0) throw new UsageError(`--rows matches none of these:\n${names.join('\n')}`);
+  const rows = [...ROWS].filter(([name]) => pattern.test(name));
+  if (rows.length === 0) throw new UsageError(`--rows matches none of these:\n${[...ROWS.keys()].join('\n')}`);
   return rows;
 }
 
@@ -72,21 +78,24 @@ async function compare(values: Arguments['values'], folder: string): Promise<num
   const seed = wholeNumber('--seed', values['seed'], 1, 0, MAX_SEED);
   const againstSeed = wholeNumber('--against-seed', values['against-seed'], seed, 0, MAX_SEED);
   const confirmations = wholeNumber('--confirm', values['confirm'], 10, 1, 1000);
+  const planted = values['planted'] === undefined ? undefined : regressionNamed(String(values['planted']));
+  const label = planted === undefined ? candidate : `${candidate} with ${planted.name}`;
   const older = new Version(against, await bundleWorker(against, join(folder, 'against')));
-  const newer = new Version(candidate, await bundleWorker(candidate, join(folder, 'candidate')));
-  print(`${against} from seed ${againstSeed} -> ${candidate} from seed ${seed}`);
-  print('condition, event, instances', 'seeds', 'lost locks', 'lost quorums', 'longest pause');
+  const newer = new Version(label, await bundleWorker(candidate, join(folder, 'candidate'), planted?.edit));
+  print(`${against} from seed ${againstSeed} -> ${label} from seed ${seed}`);
+  print('condition, event, instances', 'seeds', ...TITLES);
   const counts = { worse: 0, accepted: 0 };
   try {
-    for (const row of rows) {
+    for (const [row, { isHealthy }] of rows) {
       const runOlder: Run = (nth) => older.measure({ row, seed: againstSeed + nth, isTraced: false });
       const runNewer: Run = (nth) => newer.measure({ row, seed: seed + nth, isTraced: values['trace'] === true });
-      const verdict = await judge(runOlder, runNewer, confirmations);
+      const verdict = await judge(runOlder, runNewer, confirmations, isHealthy);
       const isWorse = verdict.worse.length > 0;
       const reason = reasonToAccept(against, row, verdict.worse);
       if (isWorse) counts[reason === undefined ? 'worse' : 'accepted'] += 1;
-      const remark = reason === undefined ? 'WORSE' : `accepted: ${reason}`;
-      print(row, ...cellsOf(verdict), isWorse ? remark : '');
+      const titles = verdict.worse.map((measure) => RULES[measure].title);
+      const remark = reason === undefined ? `WORSE: ${titles.join(', ')}` : `accepted: ${reason}`;
+      print(row, String(verdict.seeds), ...cellsOf(verdict), isWorse ? remark : '');
     }
   } finally {
     older.stop();

@@ -31,7 +31,7 @@ const CONDITIONS = {
   'busy fleet': (stage) => fillPools(stage.instances),
   'voter down'(stage) {
     const [, voter] = stage.byRole;
-    voter?.kill();
+    voter?.crash();
     return () => stage.start(voter);
   },
   proxy: (stage): undefined => {
@@ -42,14 +42,10 @@ const CONDITIONS = {
   },
 } satisfies Record<string, Condition>;
 
-const EVENTS: Readonly<Record<string, Event>> = {
-  'leader crashes': (stage) => stage.byRole[0]?.kill(),
-  'follower crashes': (stage, [, first, second]) => (stage.byRole[0] === second ? first : second)?.kill(),
-  partition(stage) {
-    const leader = stage.byRole[0] as Instance;
-    leader.workload.stop();
-    stage.context.internet.isolate([leader.host]);
-  },
+const EVENTS = {
+  'leader crashes': (stage) => stage.byRole[0]?.crash(),
+  'follower crashes': (stage, [, first, second]) => (stage.byRole[0] === second ? first : second)?.crash(),
+  partition: (stage) => stage.byRole[0]?.cutOff(),
   async 'rolling deploy'(stage, cast) {
     for (const old of cast.toReversed()) {
       stage.start();
@@ -66,7 +62,11 @@ const EVENTS: Readonly<Record<string, Event>> = {
     leader?.close();
     follower?.close();
   },
-};
+} satisfies Record<string, Event>;
+
+function followerStalls(stage: Stage): void {
+  stage.after(AFTERMATH_MS, fillPools(stage.byRole.slice(1, 2)));
+}
 
 /** One follower stalls, and the others after a second of many grants, as on shared storage. */
 async function staggeredStall(stage: Stage): Promise<void> {
@@ -76,13 +76,25 @@ async function staggeredStall(stage: Stage): Promise<void> {
   stage.after(AFTERMATH_MS, fillPools(stage.instances));
 }
 
-/** Creates a cluster, applies the faults, and ends them. */
-type Row = (stage: Stage) => Promise<void>;
+/** Adds contention for one name, from the start of `event` until the faults end. */
+function contended(event: Event): Event {
+  return async (stage, cast) => {
+    const end = stage.contend();
+    await event(stage, cast);
+    stage.after(AFTERMATH_MS, end);
+  };
+}
 
-function rowsOf(name: string, condition: Condition, event: Event): [string, Row][] {
-  return [3, 5].map((size) => [
-    `${name}, ${size}`,
-    async (stage) => {
+export interface Row {
+  /** Whether the event is the only fault. */
+  readonly isHealthy: boolean;
+  /** Creates a cluster, applies the faults, and ends them. */
+  run(stage: Stage): Promise<void>;
+}
+
+function rowsOf(name: string, condition: Condition, event: Event, sizes = [3, 5]): [string, Row][] {
+  return sizes.map((size) => {
+    const run = async (stage: Stage): Promise<void> => {
       await stage.bootstrap(size);
       const cast = stage.byRole;
       stage.log('driver', 'the condition begins');
@@ -98,8 +110,9 @@ function rowsOf(name: string, condition: Condition, event: Event): [string, Row]
         end?.();
         stage.context.internet.mendAll();
       });
-    },
-  ]);
+    };
+    return [`${name}, ${size}`, { isHealthy: condition === CONDITIONS.healthy, run }];
+  });
 }
 
 /** The key is "condition, event, number of instances". */
@@ -108,4 +121,20 @@ export const ROWS: ReadonlyMap<string, Row> = new Map([
     Object.entries(EVENTS).flatMap(([name, event]) => rowsOf(`${during}, ${name}`, condition, event)),
   ),
   ...rowsOf('proxy, staggered stall', CONDITIONS.proxy, staggeredStall),
+  ...rowsOf('proxy, follower stalls', CONDITIONS.proxy, followerStalls),
+  // These cost several times as much as the others, so there are only a few.
+  ...rowsOf('healthy, rolling deploy, contended', CONDITIONS.healthy, contended(EVENTS['rolling deploy']), [3]),
+  ...rowsOf(
+    'busy leader, contended',
+    CONDITIONS['busy leader'],
+    contended(() => {}),
+    [3],
+  ),
+  ...rowsOf(
+    'busy follower, contended',
+    CONDITIONS['busy follower'],
+    contended(() => {}),
+    [3],
+  ),
+  ...rowsOf('proxy, follower stalls, contended', CONDITIONS.proxy, contended(followerStalls)),
 ]);

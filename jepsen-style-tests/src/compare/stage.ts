@@ -1,4 +1,4 @@
-import type { Transport } from '@lockd/client';
+import type { ConnectOptions, Transport } from '@lockd/client';
 import { Chance, SimulatedProcess, World } from '@lockd/raft/testing';
 import { initCluster, simulatedTransport } from 'lockd/service';
 import { clientUrlAt, dialerOf, type Surroundings } from '../sim/embedded/context.ts';
@@ -10,10 +10,12 @@ import type { Print } from '../sim/simulation.ts';
 import { Counters } from '../sim/world/counters.ts';
 import { Trace } from '../sim/world/trace.ts';
 import { Instance } from './instance.ts';
+import { Wait } from './wait.ts';
 import { Workload } from './workload.ts';
 
 const POLL_MS = 100;
 const BOOTSTRAP_MS = 30_000;
+const CONTENDED_PER_SECOND = 60;
 const PROXY = clientUrlAt('proxy');
 
 /** The comparison measures availability. Its judge gets no entries, so it cannot check safety. */
@@ -25,6 +27,12 @@ class NoJudge extends Judge {
 export class Stage {
   readonly context: Surroundings;
   readonly workloads: Workload[] = [];
+  /** The waits that have begun since the bootstrap. */
+  readonly waits: Record<'firstLock' | 'deadHolder' | 'contended', Wait[]> = {
+    firstLock: [],
+    deadHolder: [],
+    contended: [],
+  };
   readonly #chance: Chance;
   readonly #started: Instance[] = [];
 
@@ -66,17 +74,44 @@ export class Stage {
 
   /** Starts a client that reaches only a round-robin proxy, whose first choice is `first`. */
   startBehindProxy(first: Instance): void {
-    const { world, internet } = this.context;
-    const host = `c${this.workloads.length + 1}`;
-    const process = new SimulatedProcess(host, world, { originMs: 0, ratePpm: 0 });
-    const direct = simulatedTransport(internet, { host, process, usesPromises: true }, ['lockd.v1.msgpack']);
-    let next = this.instances.indexOf(first);
-    const backend = (): string => this.urls[next++ % this.urls.length] ?? PROXY;
-    const transport: Transport = { open: (url, handler) => direct.open(url === PROXY ? backend() : PROXY, handler) };
-    const workload = new Workload(this, host, process, this.#chance.split(host));
-    internet.lit(host);
+    const { workload, target } = this.#outsider(
+      `c${this.workloads.length + 1}`,
+      this.instances.indexOf(first),
+      'proxy',
+    );
     this.workloads.push(workload);
-    this.after(0, () => workload.start({ endpoints: [PROXY], transport }));
+    this.after(0, () => workload.start(this.beginWait('firstLock'), target));
+  }
+
+  /** Measures the time until a waiter gets this holder's lock. It is outside the fleet, so that it survives a deploy. */
+  awaitLockOf({ heldName }: Workload): void {
+    if (heldName === undefined) return;
+    const wait = this.beginWait('deadHolder');
+    const { workload, target } = this.#outsider(`w${this.waits.deadHolder.length}`, 0, 'all');
+    this.after(0, () => workload.waitFor(heldName, target).then(() => wait.end()));
+  }
+
+  /** Makes random clients call for one name, even if earlier calls still wait. Returns a function that ends this. */
+  contend(): () => void {
+    const chance = this.#chance.split('contention');
+    let isOver = false;
+    const call = async (): Promise<void> => {
+      if (isOver) return;
+      this.after(chance.between(0, Math.round(2000 / CONTENDED_PER_SECOND)), call);
+      const wait = this.beginWait('contended');
+      const callers = this.workloads.filter(({ isActive, heldName }) => isActive && heldName !== undefined);
+      if (callers.length > 0) await chance.pick(callers).contend(wait);
+    };
+    this.after(0, call);
+    return () => {
+      isOver = true;
+    };
+  }
+
+  beginWait(kind: keyof Stage['waits']): Wait {
+    const wait = new Wait(this);
+    this.waits[kind].push(wait);
+    return wait;
   }
 
   /** Creates a cluster, and waits until it has three voters, and every instance is ready and gets locks. */
@@ -91,6 +126,8 @@ export class Stage {
         ({ controller, workload }) => workload.grantedMs > 0 && controller?.report().state === 'ready',
       );
     if (!(await this.within(BOOTSTRAP_MS, isReady))) throw new Error('the cluster did not become ready');
+    // These waited for the operator.
+    this.waits.firstLock = [];
     // Faults should meet every phase of the heartbeats.
     await this.pass(this.#chance.below(1000));
   }
@@ -122,6 +159,29 @@ export class Stage {
 
   log(who: string, what: string, fields?: object): void {
     this.context.trace.event(this.context.world.nowUs, who, what, fields && (() => JSON.stringify(fields)));
+  }
+
+  /** Prepares a client whose endpoint is a round-robin proxy. If it reaches `'all'`, it can follow the leader. */
+  #outsider(
+    host: string,
+    firstBackend: number,
+    reaches: 'proxy' | 'all',
+  ): { workload: Workload; target: ConnectOptions } {
+    const { world, internet } = this.context;
+    const process = new SimulatedProcess(host, world, { originMs: 0, ratePpm: 0 });
+    const direct = simulatedTransport(internet, { host, process, usesPromises: true }, ['lockd.v1.msgpack']);
+    let next = firstBackend;
+    // Nothing listens at the proxy's own address.
+    const route = (url: string): string => {
+      if (url === PROXY) return this.urls[next++ % this.urls.length] ?? PROXY;
+      return reaches === 'all' ? url : PROXY;
+    };
+    const transport: Transport = { open: (url, handler) => direct.open(route(url), handler) };
+    internet.lit(host);
+    return {
+      workload: new Workload(this, host, process, this.#chance.split(host)),
+      target: { endpoints: [PROXY], transport },
+    };
   }
 }
 

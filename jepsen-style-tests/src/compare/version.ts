@@ -3,8 +3,8 @@ import { createHash } from 'node:crypto';
 import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from './bundle.ts';
+import type { Outcome } from './outcome.ts';
 import type { Request } from './row-worker.ts';
-import type { Outcome } from './verdict.ts';
 
 const CACHE = join(ROOT, '.tsbuild/compare');
 
