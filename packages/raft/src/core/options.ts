@@ -20,7 +20,7 @@ export interface RaftOptions {
   readonly random: Random;
   /**
    * Bounds on what was sent to one follower and is not acknowledged. Defaults: 8 messages, 1 MiB. A follower that only
-   * answers heartbeats gets one more message with each, within the bound on bytes.
+   * answers heartbeats is exempt from the bound on messages, until its next acknowledgement.
    */
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;

@@ -155,7 +155,7 @@ export class InflightWindow {
     return this.#maxBytes - this.#bytes;
   }
 
-  /** Exempts the next message from the limit on their count, but not from that on bytes. */
+  /** Lifts the limit on the count of messages, but not that on bytes, until the next acknowledgement. */
   admitExtra(): void {
     this.#admitsExtra = true;
   }
@@ -168,11 +168,11 @@ export class InflightWindow {
     this.#lastIndexes[slot] = lastIndex;
     this.#sizes[slot] = isExtra ? (this.#sizes[slot] as number) + bytes : bytes;
     this.#bytes += bytes;
-    this.#admitsExtra = false;
   }
 
   /** Removes the messages whose last entry is at or before `index`, because they have arrived. */
   freeUpTo(index: LogIndex): void {
+    this.#admitsExtra = false;
     while (this.#count > 0 && (this.#lastIndexes[this.#first] as number) <= index) {
       this.#bytes -= this.#sizes[this.#first] as number;
       this.#first = (this.#first + 1) % this.#maxMessages;
@@ -181,6 +181,7 @@ export class InflightWindow {
   }
 
   clear(): void {
+    this.#admitsExtra = false;
     this.#first = 0;
     this.#count = 0;
     this.#bytes = 0;

@@ -58,6 +58,26 @@ describe('a leader with a full pool, whose new member awaits a snapshot', () => 
 });
 
 describe('a follower with a full pool', () => {
+  test('applies each entry without waiting for a heartbeat, and has its window again after the stall', async () => {
+    const cluster = new Cluster({ raft: { maxInflightMessages: 2 } });
+    const leader = await cluster.startAll();
+    await cluster.clock.advance(300);
+    const follower = cluster.nodes.find((node) => node !== leader)!;
+    const lagAfterEntry = async (ms: number): Promise<number> => {
+      propose(leader, 'x');
+      await cluster.clock.advance(ms);
+      return leader.machine.texts.length - follower.machine.texts.length;
+    };
+    cluster.diskOf(follower).fillPool();
+    await lagAfterEntry(200);
+    for (let count = 0; count < 20; count++) expect(await lagAfterEntry(20)).toBe(0);
+
+    cluster.diskOf(follower).drainPool();
+    await cluster.clock.advance(20);
+    cluster.diskOf(follower).fillPool();
+    for (const lag of [0, 0, 1]) expect(await lagAfterEntry(20)).toBe(lag);
+  });
+
   test.for([1, 8])('applies entries beyond a window of %i appends, up to the limit of bytes', async (messages) => {
     const cluster = new Cluster({ raft: { maxInflightMessages: messages, maxInflightBytes: 2000 } });
     const leader = await cluster.startAll();
