@@ -11,6 +11,11 @@ interface HeldMessage {
 }
 
 const NO_RUNS: readonly EntryRun[] = [];
+/**
+ * Beyond this many held messages, only the highest acknowledgement of a write and term is kept. A leader sends empty
+ * appends even if its window is full, so their acknowledgements would pile up for as long as a write stalls.
+ */
+const MERGE_AFTER_HELD = 64;
 
 /**
  * Serializes the node's writes to stable storage. At most one write is in flight, and changes made meanwhile go into
@@ -94,6 +99,13 @@ export class WriteLane {
   }
 
   hold(write: number, message: Message): void {
+    const last = this.#held.length >= MERGE_AFTER_HELD ? this.#held.at(-1) : undefined;
+    const previous = last?.write === write && last.message.term === message.term ? last.message : undefined;
+    // Refusals are never held.
+    if (previous?.type === 'append-response' && message.type === 'append-response') {
+      if (message.matchIndex <= previous.matchIndex) return;
+      this.#held.pop();
+    }
     this.#held.push({ write, message });
   }
 

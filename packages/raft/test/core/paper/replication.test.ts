@@ -446,6 +446,33 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.member.logText()).toBe('1:1 3:new2 3:new3 3:new4');
   });
 
+  describe('a follower whose write has stalled for 1,000 appends', () => {
+    function stalled() {
+      const subject = new Subject();
+      const receive = (message: Message): void => {
+        subject.member.step({ type: 'receive', message }, 0);
+        expect(subject.takeUnsettled()).toEqual([]);
+      };
+      for (let count = 0; count < 1000; count++) receive(appendRequest('b', 1, [0, 0], [1]));
+      return { subject, receive };
+    }
+
+    test('holds a bounded number of acknowledgements, with the highest one for each write', () => {
+      const { subject, receive } = stalled();
+      for (const previous of [1, 2, 1]) receive(appendRequest('b', 1, [previous, 1], [1]));
+      subject.member.completeWrite(0);
+      expect(answers(subject.takeUnsettled()).map(({ matchIndex }) => matchIndex)).toEqual(Array(64).fill(1));
+      expect(answers(subject.settle())).toMatchObject([{ matchIndex: 3 }]);
+    });
+
+    test('acknowledges the shorter log of a new leader', () => {
+      const { subject, receive } = stalled();
+      receive(appendRequest('b', 1, [1, 1], [1, 1]));
+      receive(appendRequest('c', 2, [1, 1], [2]));
+      expect(answers(subject.settle())).toMatchObject([{ to: 'c', term: 2, matchIndex: 2 }]);
+    });
+  });
+
   test('entries that overwrite durable entries count as durable only after their own write', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1, 1], 1);
     subject.member.step({ type: 'receive', message: appendRequest('b', 2, [1, 1], [2, 2]) }, 0);
