@@ -10,7 +10,7 @@ usage: npm run programs -- [options]
   --seconds N         how long to try seeds (default: 60, or one seed if --seed is given)
   --seed N            the first seed (default: from the clock)
   --level N           the cluster level (default: the latest)
-  --shrink-seconds N  how long to shrink a failing program (default: 60)
+  --shrink-seconds N  the time limit of one seed, with the shrinking of a failure. A seed that exceeds it fails (default: 60)
 `;
 
 async function main(): Promise<number> {
@@ -38,7 +38,8 @@ async function main(): Promise<number> {
   while (failure === undefined && wallMs() < untilMs);
   const seconds = Math.round((wallMs() - startMs) / 1000);
   process.stdout.write(`${failure ?? 'no failure'}\n`);
-  process.stdout.write(`seeds ${first}..${seed - 1}, ${PROGRAMS_PER_SEED} programs each, in ${seconds} s\n`);
+  const programs = failure === undefined ? `, ${PROGRAMS_PER_SEED} programs each,` : '';
+  process.stdout.write(`seeds ${first}..${seed - 1}${programs} in ${seconds} s\n`);
   return failure === undefined ? 0 : 1;
 }
 

@@ -12,7 +12,10 @@ export interface SeedSettings extends Pick<RunSettings, 'level'> {
   readonly limitMs: number;
 }
 
-/** Runs the programs of one seed. Returns a report on the smallest failing program, or undefined if all pass. */
+/**
+ * Runs the programs of one seed. Returns a report on the smallest failing program, or on the time limit. Returns
+ * undefined only if all have run and passed.
+ */
 export async function checkSeed(seed: number, { level, limitMs }: SeedSettings): Promise<string | undefined> {
   let broken: string | undefined;
   const property = fc.asyncProperty(programs(seed), async (program) => {
@@ -26,13 +29,22 @@ export async function checkSeed(seed: number, { level, limitMs }: SeedSettings):
       if (promise === broken) throw error;
     }
   });
-  const { counterexample, errorInstance } = await fc.check(property, {
+  const { counterexample, errorInstance, numRuns } = await fc.check(property, {
     seed,
     numRuns: PROGRAMS_PER_SEED,
     unbiased: true,
     interruptAfterTimeLimit: limitMs,
   });
-  return counterexample === null ? undefined : report(seed, level, counterexample[0], errorInstance);
+  if (counterexample !== null) return await report(seed, level, counterexample[0], errorInstance);
+  if (numRuns === PROGRAMS_PER_SEED) return undefined;
+  return [
+    `FAIL seed ${seed} ran out of time: only ${numRuns} of its ${PROGRAMS_PER_SEED} programs ended within ${limitMs / 1000} s`,
+    `${replayOf(seed, level)} --shrink-seconds ${Math.max(600, Math.ceil(limitMs / 100))}`,
+  ].join('\n');
+}
+
+function replayOf(seed: number, level: number | undefined): string {
+  return `replay: npm run programs -- --seed ${seed}${level === undefined ? '' : ` --level ${level}`}`;
 }
 
 async function report(seed: number, level: number | undefined, program: Program, error: unknown): Promise<string> {
@@ -40,7 +52,7 @@ async function report(seed: number, level: number | undefined, program: Program,
   await runProgram(program, { level, trace: (line) => trace.push(line) }).catch(() => {});
   return [
     `FAIL ${error instanceof Violation ? error.message : inspect(error)}`,
-    `replay: npm run programs -- --seed ${seed}${level === undefined ? '' : ` --level ${level}`}`,
+    replayOf(seed, level),
     inspect(structuredClone(program), { depth: null, breakLength: 140, compact: 6 }),
     ...trace,
   ].join('\n');
