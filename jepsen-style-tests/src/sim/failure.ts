@@ -30,6 +30,7 @@ function commit(): string {
 
 const EXPECTED_WARNINGS: readonly (string | undefined)[] = [
   'LOCKD_CREATING_CLUSTER',
+  'LOCKD_DEPRECATED',
   'LOCKD_LEADER_RESTARTS',
   'LOCKD_LEADER_RETURNED',
   'LOCKD_LOST',
@@ -43,6 +44,7 @@ const EXPECTED_WARNINGS: readonly (string | undefined)[] = [
   'LOCKD_SCHEDULE_UNRECORDED',
   'LOCKD_SLOW_WRITES',
   'LOCKD_WEB_LOCK_LOST',
+  'LOCKD_WORK_UNFINISHED',
 ];
 
 /** Keeps the warnings that injected faults and random programs are meant to cause from burying a failure. */

@@ -4,7 +4,7 @@ import { closedError, invalid, type LockdError } from '../errors/errors.ts';
 import type { Answers } from '../locks/answers.ts';
 import type { Hold } from '../locks/hold.ts';
 import { firstWireName, type OwnHold, type RequestSpec } from '../locks/request-spec.ts';
-import { type AcquireOptions, LIMITS } from '../protocol/index.ts';
+import { type AcquireOptions, LIMITS, warnOnce } from '../protocol/index.ts';
 import type { CriticalSections } from './critical-sections.ts';
 import { askUntilAnswered, ResponseTimeout } from './endless-wait.ts';
 import { HeldLock } from './held-lock.ts';
@@ -32,6 +32,8 @@ interface Hooks {
   readonly onWaiting?: () => void;
   /** Replaces the `signal` option. */
   readonly signal?: AbortSignal | undefined;
+  /** Whether the closing client has already accepted this call, whose enclosing callback may have returned since. */
+  readonly isAdmitted?: true | undefined;
 }
 
 /**
@@ -143,8 +145,9 @@ export class Acquiring {
     const loss = sharedLoss?.();
     if (loss !== undefined) return this.#rejectLater(loss);
     // A closing client still accepts the re-entry of a held lock, because it continues work that has already begun.
-    if (!(options?.reentrant instanceof HeldLock && options.reentrant.held)) this.#shutdown.refuseFromOutside();
-    const isInside = this.#sections.isInside;
+    const isReentry = options?.reentrant instanceof HeldLock && options.reentrant.held;
+    const isInside = hooks?.isAdmitted ?? this.#sections.isInside;
+    if (!isReentry && !isInside) this.#shutdown.refuseFromOutside();
     const isTry = answers.busy !== undefined;
     if (options === undefined && extra === undefined && this.#holding.isEmpty) {
       const waitMs = isTry ? 0 : DEFAULT_WAIT_MS;
@@ -280,11 +283,17 @@ export class Acquiring {
     if (reentrant === true) {
       if (!this.#holding.isKnown)
         throw invalid(
-          '`reentrant: true` needs Node.js, and the client option `trackHolding` must not be false: otherwise set `reentrant` to the lock object that you already hold',
+          '`reentrant: true` needs Node.js and the client option `trackHolding`, and is deprecated: set `reentrant` to the lock object that you already hold',
         );
+      warnOnce(
+        'LOCKD_DEPRECATED',
+        `\`reentrant: true\`, used for ${JSON.stringify(name)}, is deprecated. A database callback or a queue's task can inherit the async context of another request, and would then enter that request's lock. Pass the held lock instead, as in \`{ reentrant: lock }\``,
+        'reentrant',
+      );
       reenter = held.filter((hold) => hold.isOn(wireName)).map((hold) => hold.handle);
     } else {
-      if (!(reentrant instanceof HeldLock)) throw invalid('`reentrant` must be a held lock or true');
+      if (!(reentrant instanceof HeldLock))
+        throw invalid('`reentrant` must be a held lock, as in `{ reentrant: lock }`');
       reentrant.assertHeld();
       const hold = HeldLock.holdOf(reentrant);
       if (hold.session !== session) throw invalid('`reentrant` is a lock of another client');

@@ -1,5 +1,5 @@
 import { Deferred } from '../errors/deferred.ts';
-import { LockLost } from '../errors/errors.ts';
+import { type LockLost, lossBehind } from '../errors/errors.ts';
 import type { RequestHost } from '../locks/request-host.ts';
 import { ChurnMap } from '../session/churn-map.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
@@ -7,9 +7,6 @@ import type { HoldingContext } from './holding.ts';
 import { JobResults } from './job-results.ts';
 import { Jobs } from './jobs.ts';
 import { checkResult, startWork, type WorkCall } from './unawaited-work.ts';
-
-/** Names of the errors that the platform and common libraries throw for an aborted signal. */
-const ABORTED: ReadonlySet<string> = new Set(['AbortError', 'CanceledError']);
 
 /**
  * Tracks the callbacks that are running under one client's locks, as in `withLock`. Such a callback is called a body,
@@ -30,7 +27,7 @@ export class CriticalSections {
   #closers: { readonly locks: Set<HeldLock>; readonly done: Deferred<void> } | undefined;
 
   constructor(holding: HoldingContext, host: RequestHost, awaitsRelease: boolean, onEnd: () => void) {
-    this.jobs = new Jobs(holding, new JobResults(host.timers.warningClock));
+    this.jobs = new Jobs(holding, new JobResults(host.timers.warningClock), () => this.size);
     this.#holding = holding;
     this.#host = host;
     this.#awaitsRelease = awaitsRelease;
@@ -80,14 +77,17 @@ export class CriticalSections {
     const lock = await acquired;
     const hold = HeldLock.holdOf(lock);
     let value: Value;
+    hold.work = 'running';
     try {
       value = await this.#start(lock, body, true, call);
+      hold.work = 'ended';
       // After a re-entry, the outer lock still protects the result.
       if (hold.root === hold) checkResult(call, hold.spec.name, value);
       // If the lock was lost, part of the callback ran unprotected, so reject instead of returning its result.
       const loss = hold.loss();
       if (loss !== undefined) throw loss;
     } catch (error) {
+      hold.work = 'ended';
       if (awaitsRelease || hold.loss() !== undefined) return await this.#fail(lock, error);
       this.#endInBackground(lock);
       throw lossBehind(error, undefined) ?? error;
@@ -108,9 +108,12 @@ export class CriticalSections {
    * deadlock detection.
    */
   async execute<Value>(lock: HeldLock, action: () => Value | PromiseLike<Value>): Promise<Value> {
+    const hold = HeldLock.holdOf(lock);
+    hold.work = 'running';
     try {
       return await this.#start(lock, () => action(), false);
     } finally {
+      hold.work = 'ended';
       await HeldLock.dispose(lock);
       this.#end(lock);
     }
@@ -233,14 +236,4 @@ export class CriticalSections {
     this.#closers.done.resolve();
     this.#closers = undefined;
   }
-}
-
-/**
- * Returns the `LockLost` that caused `error`, if any. An API that was given `lock.signal` throws an abort error, which
- * may have the `LockLost` as its cause. If it has not, the result is `loss`, the `LockLost` of the enclosing lock.
- */
-export function lossBehind(error: unknown, loss: LockLost | undefined): LockLost | undefined {
-  if (error instanceof LockLost) return error;
-  if (!(error instanceof Error) || !ABORTED.has(error.name)) return undefined;
-  return error.cause instanceof LockLost ? error.cause : loss;
 }

@@ -1,8 +1,7 @@
-import { closedError, LockdError } from '../errors/errors.ts';
+import { closedError, LockdError, lossBehind } from '../errors/errors.ts';
 import { type HolderInfo, LIMITS, type WarningCode, warnOnce } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import type { ClientParts } from './acquiring.ts';
-import { lossBehind } from './critical-sections.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { CallOptions } from './options/call-options.ts';
 import { checkIsObject, functionAndOptions } from './options/checks.ts';
@@ -15,8 +14,11 @@ import type { WatchOptions } from './watch.ts';
 /** Delay before an election candidate requests the lock again after a transient error. */
 const PAUSE_MS = 1000;
 
-/** Options of `Election.run`. `signal` cancels the wait to be elected, but does not end a term that has begun. */
-export type CandidateOptions = Pick<AcquireLockOptions, 'signal' | 'metadata'>;
+/**
+ * Options of `Election.run`. `signal` cancels the wait to be elected, but does not end a term that has begun. With a
+ * `lease`, a term ends unless the leader calls `term.extend` in time, so another candidate replaces a leader that hangs.
+ */
+export type CandidateOptions = Pick<AcquireLockOptions, 'signal' | 'metadata' | 'lease'>;
 
 /** The parts of the client that an `Election` uses. */
 export interface ElectionParts extends ClientParts {

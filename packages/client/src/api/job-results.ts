@@ -1,8 +1,11 @@
-import { warn } from '../protocol/index.ts';
+import type { LockLost } from '../errors/errors.ts';
+import { shortList } from '../errors/warnings.ts';
+import { type WarningCode, warn } from '../protocol/index.ts';
 import type { WarningClock } from '../protocol/warn.ts';
 import type { HeldLock } from './held-lock.ts';
 
-const MAX_JOBS_SHOWN = 10;
+export const CRON_JOB_CURE =
+  'A `cronJob` runs again only if another instance is still waiting in the same call, so use `schedule` for a job that outlasts `drain`';
 
 /** One run of a job. The `key` of a tick is its time. */
 export interface JobRun {
@@ -10,14 +13,14 @@ export interface JobRun {
   readonly key: string;
 }
 
-/**
- * The jobs of one client whose function has ended, until the cluster confirms their record. `close()` reports the rest.
- */
+/** Reports the jobs of one client that have run, but are not recorded as done. */
 export class JobResults {
   readonly #clock: WarningClock;
+  /** The jobs whose function has ended, until the cluster confirms their record. `close()` reports the rest. */
   readonly #unrecorded = new Map<HeldLock, JobRun>();
   #stage: 'open' | 'closing' | 'closed' = 'open';
   #isForced = false;
+  #hasWarned = false;
 
   constructor(clock: WarningClock) {
     this.#clock = clock;
@@ -27,6 +30,29 @@ export class JobResults {
     if (this.#isForced) return;
     this.#unrecorded.set(lock, run);
     if (this.#stage === 'closed') this.report();
+  }
+
+  /** Whether a warning has been emitted, which Node.js may not have printed yet. */
+  get hasWarned(): boolean {
+    return this.#hasWarned;
+  }
+
+  /** Reports a nested job that has returned after an abort. Its rejection looks like that of the enclosing work. */
+  returnedAfterAbort(lock: HeldLock, run: JobRun, cause: LockLost): void {
+    const label = labelOf(lock, run);
+    const effect = 'It may be incomplete, so it is not recorded, and may run again';
+    const message =
+      cause.reason === 'client-closed'
+        ? `${label} has returned after close() had interrupted it, or the work around it. ${effect}. Make it safe to repeat, or give close() a \`drain\`, keep each item shorter than both that and half of \`releaseTimeout\`, and leave \`trackHolding\` on`
+        : `${label} has returned after the work around it was interrupted, because ${cause.message}. ${effect}. Make it safe to repeat`;
+    this.#warn('LOCKD_RESULT_UNRECORDED', message, cause.reason, label);
+  }
+
+  /** Reports a `cronJob` that `close()` has ended early, unless `close()` had already given up on it. */
+  interruptedCronJob(lock: HeldLock, run: JobRun): void {
+    if (this.#isForced || this.#stage === 'closed') return;
+    const label = labelOf(lock, run);
+    this.#warn('LOCKD_WORK_UNFINISHED', `close() has interrupted ${label}. ${CRON_JOB_CURE}`, 'cronJob', label);
   }
 
   has(lock: HeldLock): boolean {
@@ -51,21 +77,24 @@ export class JobResults {
     this.#isForced = true;
   }
 
-  /** Called when the client has stopped. Returns whether it has emitted a warning. */
-  report(): boolean {
-    const { size } = this.#unrecorded;
+  /** Called when the client has stopped. */
+  report(): void {
     this.#stage = 'closed';
-    if (size === 0) return false;
-    const jobs = [...this.#unrecorded]
-      .slice(0, MAX_JOBS_SHOWN)
-      .map(([{ name }, { call, key }]) => `\`${call}\` ${JSON.stringify(name)} (${key})`);
-    const others = size > jobs.length ? ` and ${size - jobs.length} others` : '';
-    warn(
+    if (this.#unrecorded.size === 0) return;
+    const jobs = shortList([...this.#unrecorded].map(([lock, run]) => labelOf(lock, run)));
+    this.#warn(
       'LOCKD_RESULT_UNRECORDED',
-      `close() ended before the cluster confirmed the result of ${jobs.join(', ')}${others}. The function has run, but the job may run again. Make it safe to repeat, give close() a \`drain\` that covers it, and stop instances one at a time, so that the cluster keeps its quorum`,
-      { clock: this.#clock },
+      `close() ended before the cluster confirmed the result of ${jobs}. The function has run, but the job may run again. Make it safe to repeat, give close() a \`drain\` that covers it, and stop instances one at a time, so that the cluster keeps its quorum`,
     );
     this.#unrecorded.clear();
-    return true;
   }
+
+  #warn(code: WarningCode, message: string, subject?: string, label?: string): void {
+    this.#hasWarned = true;
+    warn(code, message, { clock: this.#clock, subject, label });
+  }
+}
+
+function labelOf({ name }: HeldLock, { call, key }: JobRun): string {
+  return `\`${call}\` ${JSON.stringify(name)} (${key})`;
 }

@@ -1,16 +1,18 @@
 import { offAbort, onAbort } from '../errors/abort-relay.ts';
 import { Deferred } from '../errors/deferred.ts';
-import { closedError, type LockLost } from '../errors/errors.ts';
+import { closedError, LockdError, type LockLost, lossBehind } from '../errors/errors.ts';
 import type { Hold } from '../locks/hold.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 import type { JobResults, JobRun } from './job-results.ts';
+import { LateJobs } from './late-jobs.ts';
 import { checkResult, startWork } from './unawaited-work.ts';
 
 const MIN_PRUNE_SIZE = 8;
 
 /** A running callback of `once` or `cronJob`. */
 interface Job {
+  readonly call: JobRun['call'];
   /** The job's sequence number within its client, starting at 1. */
   readonly number: number;
   /**
@@ -63,7 +65,9 @@ const groupsByTerm = new WeakMap<HeldLock, JobGroup>();
  */
 export class Jobs {
   readonly results: JobResults;
+  readonly late: LateJobs = new LateJobs();
   readonly #holding: HoldingContext;
+  readonly #sectionCount: () => number;
   /** The single group of all jobs, if async context tracking is unavailable. Otherwise undefined. */
   readonly #sharedGroup: JobGroup | undefined;
   readonly #drainingGroups = new Set<JobGroup>();
@@ -76,7 +80,8 @@ export class Jobs {
    */
   readonly #interruptedHolds = new Set<Hold>();
 
-  constructor(holding: HoldingContext, results: JobResults) {
+  constructor(holding: HoldingContext, results: JobResults, sectionCount: () => number) {
+    this.#sectionCount = sectionCount;
     this.results = results;
     this.#holding = holding;
     this.#sharedGroup = holding.isKnown ? undefined : new JobGroup();
@@ -89,20 +94,27 @@ export class Jobs {
 
   /**
    * Acquires a job's lock by calling `acquire` with a signal that cancels the wait. If the job starts inside an
-   * election leader's callback while `close()` drains, rejects with LOCKD_CLOSED once the leader's signal aborts.
+   * election leader's callback while `close()` drains, rejects with LOCKD_CLOSED once the leader's signal aborts. A job
+   * that the overtime delays calls `acquire` again afterwards, with `isAdmitted`.
    */
   async admit<Other>(
     enclosing: readonly HeldLock[],
     signal: AbortSignal | undefined,
-    acquire: (signal: AbortSignal | undefined) => Promise<HeldLock | Other>,
+    acquire: (signal: AbortSignal | undefined, isAdmitted?: true) => Promise<HeldLock | Other>,
   ): Promise<HeldLock | Other> {
     let group = this.#refusingGroup(enclosing);
     if (group === undefined) {
       const groups = this.#groupsOf(enclosing);
       const lock = await (groups.length === 0 ? acquire(signal) : waitIn(groups, signal, acquire));
       group = this.#refusingGroup(enclosing);
-      if (group === undefined || !(lock instanceof HeldLock)) return lock;
+      if (!(lock instanceof HeldLock) || (group === undefined && !this.late.delays(enclosing))) return lock;
+      // A delayed job gives its lock up too, because a late job may need it, and its `lease` would run meanwhile.
       await HeldLock.dispose(lock);
+      if (group === undefined) {
+        await this.late.afterOvertime(signal);
+        if (holdsOf(enclosing).some((hold) => hold.isInterrupted)) throw HeldLock.holdOf(lock).closedLoss();
+        return await this.admit(enclosing, signal, (again) => acquire(again, true));
+      }
     }
     // Reject only when the leader's signal aborts. An earlier rejection would end the leader's callback while its other
     // jobs still run.
@@ -128,33 +140,53 @@ export class Jobs {
   async run<Value>(run: JobRun, enclosing: readonly HeldLock[], lock: HeldLock, body: LockBody<Value>): Promise<Value> {
     const own = HeldLock.holdOf(lock);
     const holds = new Set([own, own.root]);
-    const job: Job = { number: ++this.#startedCount, holds, pruneSize: MIN_PRUNE_SIZE, hasEndedWatch: false };
+    const outer = holdsOf(enclosing);
+    const { call } = run;
+    const job: Job = { call, number: ++this.#startedCount, holds, pruneSize: MIN_PRUNE_SIZE, hasEndedWatch: false };
     const groups = this.#groupsOf(enclosing);
     // Do not start a job that already counts as interrupted. It could not be recorded as done, so it would run twice.
-    const earlier = isAnyInUse(this.#interruptedHolds) ? own.closedLoss() : this.#interruption(job, own, enclosing);
+    const earlier = isAnyInUse(this.#interruptedHolds) ? own.closedLoss() : this.#interruption(job, own, outer);
     if (earlier !== undefined) throw earlier;
     jobsByLock.set(lock, job);
     for (const group of groups) group.jobs.add(job);
+    this.late.started(lock, outer);
+    own.work = 'running';
     try {
-      const value = await startWork(run.call, body, lock);
-      checkResult(run.call, lock.name, value);
-      const interruption = this.#interruption(job, own, enclosing);
+      const value = await startWork(call, body, lock);
+      checkResult(call, lock.name, value);
+      const interruption = this.#interruption(job, own, outer);
       if (interruption === undefined && own.overrunLoss === undefined) this.results.add(lock, run);
       lock.assertHeld();
-      if (interruption !== undefined) throw interruption;
-      return value;
+      if (interruption === undefined) return value;
+      if (this.#mayBeNested(job, outer)) this.results.returnedAfterAbort(lock, run, interruption);
+      throw interruption;
+    } catch (error) {
+      if (call === 'cronJob' && [error, this.#interruption(job, own, outer)].some(isOfClose))
+        this.results.interruptedCronJob(lock, run);
+      throw error;
     } finally {
+      own.work = 'ended';
       jobsByLock.delete(lock);
       for (const group of groups) {
         group.jobs.delete(job);
         group.earlyJobs.delete(job);
         this.#stopIfIdle(group);
       }
+      this.late.ended(lock);
     }
   }
 
-  #interruption(job: Job, own: Hold, enclosing: readonly HeldLock[]): LockLost | undefined {
-    const outer = enclosing.map(HeldLock.holdOf).flatMap((hold) => [hold, hold.root]);
+  /** Whether the function of a `cronJob` is running under this lock. */
+  isCronJob(lock: HeldLock): boolean {
+    return jobsByLock.get(lock)?.call === 'cronJob';
+  }
+
+  /** Without async context tracking, any other running callback may enclose a job, unless that job is a tick. */
+  #mayBeNested({ call }: Job, outer: readonly Hold[]): boolean {
+    return this.#sharedGroup === undefined ? outer.length > 0 : call !== 'schedule' && this.#sectionCount() > 1;
+  }
+
+  #interruption(job: Job, own: Hold, outer: readonly Hold[]): LockLost | undefined {
     const isClosed = [...job.holds, ...outer].some((hold) => hold.isInterrupted);
     if (isClosed || job.hasEndedWatch || job.number <= this.#interruptedCount) return own.closedLoss();
     const losses = outer.flatMap((hold) => (hold.isSignalGiven ? (hold.loss() ?? []) : []));
@@ -229,10 +261,11 @@ export class Jobs {
   }
 
   /**
-   * Rejects the jobs that election leaders have started and that still wait for their lock. Called when the `drain`
-   * time of `close()` ends.
+   * Rejects the jobs that election leaders have started and that still wait for their lock. Called when the drain of
+   * `close()` ends, after its overtime.
    */
   endDrain(): void {
+    this.late.endDrain();
     for (const group of this.#drainingGroups) group.refuseWaiting();
     this.#drainingGroups.clear();
   }
@@ -275,6 +308,17 @@ async function waitIn<Result>(
 /** Whether the application has read the signal of a tick or of its re-entry, and the tick's `maxHold` has aborted it. */
 function isStoppedByOverrun(hold: Hold): boolean {
   return hold.isSignalGiven && hold.overrunLoss !== undefined;
+}
+
+/** Whether `close()` has caused this error. */
+function isOfClose(error: unknown): boolean {
+  if (lossBehind(error, undefined)?.reason === 'client-closed') return true;
+  return error instanceof LockdError && error.code === 'LOCKD_CLOSED';
+}
+
+/** Returns the holds of these locks, and of the locks that they have re-entered. */
+function holdsOf(locks: readonly HeldLock[]): readonly Hold[] {
+  return locks.map(HeldLock.holdOf).flatMap((hold) => [hold, hold.root]);
 }
 
 function jobsOf(locks: readonly HeldLock[]): readonly Job[] {

@@ -357,8 +357,8 @@ export class LockClient implements AsyncDisposable {
     const { jobs } = this.#sections;
     const enclosing = jobs.enclosing();
     const extra = { onceKey: key, ...(skipIfRunning && { skipIfRunning }) };
-    const lock = await jobs.admit(enclosing, checkSignal(options.signal), (signal) =>
-      this.#acquiring.acquire(call, JOB, name, options, extra, { signal }),
+    const lock = await jobs.admit(enclosing, checkSignal(options.signal), (signal, isAdmitted) =>
+      this.#acquiring.acquire(call, JOB, name, options, extra, { signal, isAdmitted }),
     );
     if (lock === undefined) return { ran: false };
     if (lock === 'skipped') return { ran: false, skipped: true };
@@ -712,8 +712,9 @@ export class LockClient implements AsyncDisposable {
    * Then the client ends the session and closes the connection.
    *
    * `close()` resolves within the time in its `drain` option plus the client's `releaseTimeout`, and rejects only for
-   * invalid options. Callbacks that are still running by then keep their locks until the session TTL expires. If a
-   * job has ended but its result could not be recorded, `close()` emits the warning LOCKD_RESULT_UNRECORDED.
+   * invalid options. Callbacks that are still running by then keep their locks until the session TTL expires. The
+   * warning LOCKD_WORK_UNFINISHED names them, and each interrupted `cronJob`. LOCKD_RESULT_UNRECORDED names the jobs
+   * that have returned but could not be recorded.
    *
    * Once `close()` has been called, pending waits and new calls reject with LOCKD_CLOSED, except those made by
    * callbacks that are still running under a lock. If such a callback calls `close()` itself, `close()` does not wait

@@ -2,17 +2,22 @@ import type { ClientCore } from '../core/client-core.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { closedError, LockdError } from '../errors/errors.ts';
 import type { Duration } from '../protocol/index.ts';
-import { flushWarnings } from '../protocol/warn.ts';
+import { flushWarnings, warn } from '../protocol/warn.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Alarm } from '../time/deadline-heap.ts';
 import type { CriticalSections } from './critical-sections.ts';
 import { HeldLock } from './held-lock.ts';
+import { unfinishedWork } from './unfinished-work.ts';
 
 /** Options of `close`. */
 export interface CloseOptions {
   /**
    * How long callbacks that are running under a lock, as in `withLock`, may continue before the lock's `signal`
    * aborts. An election's leader is asked to stop as soon as its running `once` and `cronJob` jobs have ended.
+   *
+   * A loop of such jobs stops between two items. If a job has started during the drain, inside a lock whose `signal`
+   * was read, no signal aborts until it has ended, and new jobs wait. That extra time is at most `drain` or half of
+   * `releaseTimeout`, whichever is less, and is taken from `releaseTimeout`.
    *
    * @defaultValue 0
    */
@@ -29,13 +34,10 @@ export interface CloseOptions {
 
 /**
  * The stages of `close()`. While `draining`, callbacks that run under locks continue, and only they can make new calls.
- * While `stopping`, all signals have aborted, and each lock is released when its callback returns. While `closing`, all
- * callbacks have returned or were abandoned.
+ * In the `overtime`, late jobs finish, and new jobs wait. While `stopping`, all signals have aborted, and each lock is
+ * released when its callback returns. While `closing`, all callbacks have returned or were abandoned.
  */
-type Stage = 'open' | 'draining' | 'stopping' | 'closing';
-
-/** The most lock names that the error for unfinished work lists. */
-const MAX_NAMES_SHOWN = 10;
+type Stage = 'open' | 'draining' | 'overtime' | 'stopping' | 'closing';
 
 /** Graceful shutdown: closes the client without releasing locks whose callbacks are still running. */
 export class Shutdown {
@@ -50,7 +52,9 @@ export class Shutdown {
   #cancelStandstill: (() => void) | undefined;
   /** Closes the connection, if `close()` timed out and left it open for callbacks that are still running. */
   #disconnect: (() => void) | undefined;
-  #stoppedAtMs = 0;
+  /** When the `drain` time ended. `releaseTimeout` counts from then, so it includes the overtime. */
+  #drainedAtMs = 0;
+  #hasWarned = false;
   #isForced = false;
   /**
    * Whether `close()` was called with `drain`. It then also waits for locks from a plain `acquire`, because only the
@@ -86,9 +90,13 @@ export class Shutdown {
     this.#isForced ||= isForced;
     if (this.#stage === 'open') this.#begin(drainMs > 0);
     if (this.#stage === 'stopping' && isForced) this.#finish(now);
+    if (this.#stage === 'overtime') {
+      if (drainMs > 0 && !isForced) this.#endStageIn(drainMs, now, (later) => this.#stop(later));
+      else this.#stop(now);
+    }
     if (this.#stage === 'draining') {
       this.#isDrained = drainMs > 0;
-      if (drainMs > 0) this.#endStageIn(drainMs, now, (later) => this.#stop(later));
+      if (drainMs > 0) this.#endStageIn(drainMs, now, (later) => this.#endDrain(drainMs, later));
       else this.#stop(now);
       this.check();
     }
@@ -96,12 +104,13 @@ export class Shutdown {
     // waiting in `close()`.
     return enclosing.length === 0 || this.#stage === 'closing'
       ? this.#done.promise
-      : Promise.race([this.#done.promise, this.#sections.othersReturned(enclosing)]);
+      : Promise.race([this.#done.promise, this.#sections.othersReturned(enclosing).then(() => this.#printWarnings())]);
   }
 
   #begin(isDrained: boolean): void {
     this.#stage = 'draining';
     this.#sections.jobs.results.beginClose();
+    this.#sections.jobs.late.beginDrain();
     for (const request of this.#core.requests())
       if (!request.spec.isInside && !(isDrained && request.isReentry))
         request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
@@ -128,10 +137,28 @@ export class Shutdown {
     this.#cancelStandstill = undefined;
   }
 
+  #endDrain(drainMs: number, now: Instant): void {
+    const stop = (): void => this.#stop(this.#core.timers.now());
+    if (this.#isForced || !this.#sections.jobs.late.beginOvertime(stop)) {
+      this.#stop(now);
+      return;
+    }
+    this.#endStage();
+    this.#stage = 'overtime';
+    this.#drainedAtMs = now.monotonicMs;
+    // The other half is left for cleanups. The limit of `drainMs` keeps a long `releaseTimeout` from delaying the abort.
+    this.#endStageIn(Math.min(drainMs, this.#core.releaseTimeoutMs / 2), now, stop);
+  }
+
+  /** What is left of `releaseTimeout`. */
+  #restMs(now: Instant): number {
+    return Math.max(1, this.#core.releaseTimeoutMs - (now.monotonicMs - this.#drainedAtMs));
+  }
+
   #stop(now: Instant): void {
     this.#endStage();
+    if (this.#stage === 'draining') this.#drainedAtMs = now.monotonicMs;
     this.#stage = 'stopping';
-    this.#stoppedAtMs = now.monotonicMs;
     for (const listener of this.beforeAbort) listener();
     this.#core.calls.endWatches();
     this.#sections.jobs.endDrain();
@@ -141,7 +168,8 @@ export class Shutdown {
     }
     // Set the deadline before aborting the signals, because an abort listener may end this stage by calling `close()`
     // or releasing the last lock.
-    this.#endStageIn(this.#core.releaseTimeoutMs, now, () => this.#abandon());
+    const restMs = this.#restMs(now);
+    this.#endStageIn(restMs, now, () => this.#abandon(Math.round(restMs)));
     const roots = new Set(this.#sections.running.map((lock) => HeldLock.holdOf(lock).root));
     for (const hold of [...this.#core.holds(now)]) {
       if (this.#isDrained || hold.spec.isInside || roots.has(hold.root)) hold.askToStop();
@@ -174,36 +202,41 @@ export class Shutdown {
     this.#endStage();
     this.#stage = 'closing';
     if (this.#isForced) this.#sections.jobs.results.force();
-    const spentMs = now.monotonicMs - this.#stoppedAtMs;
-    void this.#core.close(Math.max(1, this.#core.releaseTimeoutMs - spentMs)).then(() => this.#resolve());
+    void this.#core.close(this.#restMs(now)).then(() => this.#resolve());
   }
 
   #resolve(): void {
-    // Node prints a warning asynchronously, so `process.exit()` right after `close()` would lose it. Virtual time
-    // would run on meanwhile.
-    const hasUnrecorded = this.#sections.jobs.results.report();
-    const hasWarned = flushWarnings(this.#core.timers.warningClock) || hasUnrecorded;
-    if (hasWarned && this.#core.isOnRealTime) void this.#core.timers.endOfTurn().then(this.#done.resolve);
-    else this.#done.resolve();
+    this.#sections.jobs.results.report();
+    const printed = this.#printWarnings();
+    if (printed === undefined) this.#done.resolve();
+    else void printed.then(this.#done.resolve);
+  }
+
+  /**
+   * Emits the counted warnings. Node prints a warning asynchronously, so `process.exit()` right after `close()` would
+   * lose it. Returns a promise if `close()` must wait for that, but not in virtual time, which would run on meanwhile.
+   */
+  #printWarnings(): Promise<void> | undefined {
+    const { timers, isOnRealTime } = this.#core;
+    if (flushWarnings(timers.warningClock) || this.#sections.jobs.results.hasWarned) this.#hasWarned = true;
+    return this.#hasWarned && isOnRealTime ? timers.endOfTurn() : undefined;
   }
 
   /**
    * Closes the client while callbacks are still running under locks. Their locks are kept until the session expires,
    * because releasing them could run the work twice.
    */
-  #abandon(): void {
+  #abandon(waitedMs: number): void {
     this.#endStage();
     this.#stage = 'closing';
     const held = [...this.#core.holds(this.#core.timers.now())];
-    const names = held.slice(0, MAX_NAMES_SHOWN).map((hold) => JSON.stringify(hold.spec.name));
-    const others = held.length > names.length ? ` and ${held.length - names.length} others` : '';
-    const { running, jobs } = this.#sections;
-    const hasFinished = running.length === held.length && running.every((lock) => jobs.results.has(lock));
-    const what = hasFinished ? 'has finished, but its result was not recorded' : 'did not finish';
-    const message = `work under ${names.join(', ')}${others} ${what} within ${this.#core.releaseTimeoutMs} ms after close() aborted its signals: the locks stay held until the session TTL expires`;
-    const disconnect = this.#core.leave(
-      new LockdError('LOCKD_CLOSED', message, { retryable: false, outcome: 'unknown' }),
-    );
+    const { message, cure } = unfinishedWork(this.#core, this.#sections, waitedMs);
+    const error = new LockdError('LOCKD_CLOSED', message, { retryable: false, outcome: 'unknown' });
+    const disconnect = this.#core.leave(error, () => {
+      if (cure === undefined) return;
+      this.#hasWarned = true;
+      warn('LOCKD_WORK_UNFINISHED', `${message}. ${cure}`, { clock: this.#core.timers.warningClock });
+    });
     // Arrange to close the connection when the last callback returns. Skip this if the drain also waited for a lock
     // from a plain `acquire`: that lock has no callback, so the client cannot tell when its work ends.
     if (!this.#isDrained || held.every((hold) => hold.hasBody)) this.#disconnect = disconnect;

@@ -162,6 +162,19 @@ export class LockLost extends LockdError {
 
 shareInstanceof(LockLost, 'LockLost');
 
+/** Names of the errors that the platform and common libraries throw for an aborted signal. */
+const ABORTED: ReadonlySet<string> = new Set(['AbortError', 'CanceledError']);
+
+/**
+ * Returns the `LockLost` that caused `error`, if any. An API that was given `lock.signal` throws an abort error, which
+ * may have the `LockLost` as its cause. If it has not, the result is `loss`, the `LockLost` of the enclosing lock.
+ */
+export function lossBehind(error: unknown, loss: LockLost | undefined): LockLost | undefined {
+  if (error instanceof LockLost) return error;
+  if (!(error instanceof Error) || !ABORTED.has(error.name)) return undefined;
+  return error.cause instanceof LockLost ? error.cause : loss;
+}
+
 /** Sets the `lockName` of an error that rejects only one call. */
 export function ofLock(lockName: string | undefined, error: LockdError): LockdError {
   return Object.assign(error, { lockName });

@@ -2,6 +2,14 @@ import { thrownText, warn, warnOnce } from '../protocol/index.ts';
 import type { WarningClock, WarningEvent } from '../protocol/warn.ts';
 import { type LockdError, LockLost } from './errors.ts';
 
+const MAX_ITEMS_SHOWN = 10;
+
+/** Lists the first items, and counts the others. */
+export function shortList(items: readonly string[]): string {
+  const others = items.length > MAX_ITEMS_SHOWN ? ` and ${items.length - MAX_ITEMS_SHOWN} others` : '';
+  return `${items.slice(0, MAX_ITEMS_SHOWN).join(', ')}${others}`;
+}
+
 /**
  * The default for `onReleaseError`. Warns only of lost locks, because nothing else reports those to the application.
  */

@@ -61,6 +61,10 @@ export class Hold implements Deadline {
   isSignalGiven = false;
   /** Whether the SDK is running a callback under this lock, as in `withLock`. */
   hasBody = false;
+  /** The state of the application's own function. A body also includes the SDK's steps before and after it. */
+  work: 'none' | 'running' | 'ended' = 'none';
+  /** Whether the function of a tick has thrown or was abandoned. The schedule reports that, so a loss is no surprise. */
+  hasFailedBody = false;
   /** Whether a scheduled function is still running, although the SDK stopped waiting for it after its `maxHold`. */
   hasAbandonedBody = false;
 
@@ -439,7 +443,7 @@ export class Hold implements Deadline {
     const isTaken = reason === 'stolen' || reason === 'forced';
     const forcedBy = isTaken ? this.root.#forcedBy : reason === 'session-ended' ? this.session.endedBy : undefined;
     const loss = new LockLost(reason, this.spec.name, this.root.token, outcome, this.#causeOfLoss, forcedBy);
-    return this.isSignalGiven || reason === 'client-closed' ? markExpected(loss) : loss;
+    return this.isSignalGiven || this.hasFailedBody || reason === 'client-closed' ? markExpected(loss) : loss;
   }
 
   // The lock's abort signals.

@@ -99,9 +99,7 @@ export function rewordRefusal(
 
 /** The remedies for a self-deadlock. `isShareable` means that the request could re-enter the lock. */
 function waysOut(isShareable: boolean): string {
-  const way = isShareable
-    ? 'share its lock with `reentrant: lock` or, less safely, `reentrant: true`'
-    : 'release the lock first';
+  const way = isShareable ? 'share its lock with `reentrant: lock`' : 'release the lock first';
   return `if the enclosing call awaits this call, ${way}; otherwise pass \`background: true\` to wait for the lock`;
 }
 

@@ -717,7 +717,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     await expect(connected({ prefix: 7 as never })).rejects.toThrow('`prefix` must be a string, not number');
   });
 
-  test('the LOCKD_SELF_DEADLOCK error suggests `reentrant: lock` first', async () => {
+  test('the LOCKD_SELF_DEADLOCK error suggests `reentrant: lock`, and not the deprecated `true`', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'acquire') return false;
@@ -726,7 +726,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     };
     const inner = outcome(client.acquire('a'));
     await world.settle();
-    expect(inner.error).toMatchObject({ message: expect.stringMatching(/`reentrant: lock`.*`reentrant: true`/) });
+    expect(inner.error).toMatchObject({ message: expect.stringMatching(/`reentrant: lock`(?!.*reentrant)/) });
   });
 
   test('API calls with a missing or invalid name, limit, lease or key fail with a message that names the problem', async () => {

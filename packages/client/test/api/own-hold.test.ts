@@ -33,7 +33,7 @@ describe('a call under a lock that asks for the same lock', () => {
       expect(running.error).toMatchObject({
         code: 'LOCKD_SELF_DEADLOCK',
         retryable: false,
-        message: expect.stringMatching(/`reentrant: true`.*`background: true`/),
+        message: expect.stringMatching(/`reentrant: lock`.*`background: true`/),
       });
       expect([cluster.holder('a'), cluster.waiters('a')]).toEqual([undefined, 0]);
     },

@@ -392,6 +392,7 @@ describe('a job that runs at close()', () => {
     test.each(Object.entries(INTERRUPTED))(
       'close() interrupts a running once() job, which is then not recorded as done, if the job uses an abort signal (%s)',
       async (_what, shape) => {
+        vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
         expect(await closeDuring(shape, trackHolding)).toMatchObject({
           error: { code: 'LOCKD_LOST', reason: 'client-closed', lockName: 'job' },
           completions: 0,
@@ -430,6 +431,7 @@ describe('a job that runs at close()', () => {
 
 /** Vitest fails the run if a rejection is unhandled, which is what this test checks. */
 test('calls that are not awaited cause no unhandled rejection on close() or when their signal aborts', async () => {
+  vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const { world, cluster, client } = await connected();
   cluster.occupy('busy');
   void client.semaphore('full', { limit: 1 }).acquire();

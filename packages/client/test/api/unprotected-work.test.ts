@@ -123,7 +123,7 @@ describe.each<[string, (client: LockClient, name: string, body: () => unknown) =
 
 test('a re-entry may return a generator to the outer holder', async () => {
   const { world, client, warnings } = await setUp();
-  const read = async () => [...(await client.withLock('a', { reentrant: true }, rows))];
+  const read = async (lock: HeldLock) => [...(await client.withLock('a', { reentrant: lock }, rows))];
   expect([await soon(world, client.withLock('a', read)), warnings()]).toEqual([[1], []]);
 });
 

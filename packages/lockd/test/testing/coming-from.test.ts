@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
 import type { Election, HeldLock, LockClient, Semaphore } from '@lockd/client';
@@ -167,14 +168,14 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
   'locks.election(name).leader()': async (code) => {
     expect(await run(code)).toBeUndefined();
     const election: Election = other.election('x');
-    void election.run(() => new Promise(() => {}), { metadata: { host: 'h1' } });
+    void election.run(({ signal }) => once(signal, 'abort'), { metadata: { host: 'h1' } });
     await cluster.advance(0);
     expect(await run(code)).toMatchObject({ metadata: { host: 'h1' } });
   },
   'locks.election(name).observe()': async (code) => {
     const leaders = run<ReturnType<Election['observe']>>(code);
     expect((await leaders.next()).value).toBeUndefined();
-    void other.election('x').run(() => new Promise(() => {}), { metadata: { host: 'h1' } });
+    void other.election('x').run(({ signal }) => once(signal, 'abort'), { metadata: { host: 'h1' } });
     expect((await until(leaders.next())).value).toMatchObject({ metadata: { host: 'h1' } });
   },
   "locks.acquire(name, { mode: 'shared' })": async (code) => {

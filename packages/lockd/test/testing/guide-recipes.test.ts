@@ -166,6 +166,56 @@ test('the consumer recipe leaves one consumer, also if a term ends while its con
   expect([...consumers]).toEqual([0]);
 });
 
+test('the batch recipe sends each invoice once, although a signal stops its first process', async () => {
+  await using cluster = await testCluster({ startDate: '2027-03-01T02:59:59Z' });
+  const sent: string[] = [];
+  const handlers: (() => void)[] = [];
+  for (const [pid, client] of (await twoClients(cluster)).entries()) {
+    const process = { pid, on: (_: string, handler: () => void) => (handlers[pid] = handler), exit() {} };
+    const sleep = (ms: number) => cluster.sleep(ms);
+    await run('has sent invoice', { embed: () => client, sleep, process, console: { log: sent.push.bind(sent) } });
+  }
+  await cluster.advance('2.5s');
+  const first = Number(sent[0]?.split(' ')[1]);
+  handlers[first]?.();
+  await cluster.advance('11s');
+  expect(sent).toEqual(
+    Array.from(
+      { length: 100 },
+      (_, index) => `process ${index < 50 ? first : 1 - first} has sent invoice ${index + 1}`,
+    ),
+  );
+});
+
+test('the recipe for a leader that hangs keeps a working leader, and then lets the next candidate lead', async () => {
+  await using cluster = await testCluster();
+  const polls: number[] = [];
+  for (const [index, locks] of (await twoClients(cluster)).entries()) {
+    const poll = (signal: AbortSignal) => (polls.push(index) < 3 ? cluster.sleep('16s') : once(signal, 'abort'));
+    void run('term.extend', { locks, poll, sleep: (ms: number) => cluster.sleep(ms) });
+  }
+  await cluster.advance('70s');
+  expect(polls).toEqual([0, 0, 0, 1]);
+});
+
+test('the helper with an optional lock takes the lock, or re-enters it', async () => {
+  await using cluster = await testCluster();
+  const save = vi.fn<(item: string) => void>();
+  await run('addToCart', { locks: await cluster.connect(), save });
+  expect(save.mock.calls.map(([item]) => item)).toEqual(['book', 'pen']);
+});
+
+test('the recipe for a lost lock repeats finished work with the same idempotency key', async () => {
+  await using cluster = await testCluster();
+  const keys: string[] = [];
+  const charge = (_: number, { idempotencyKey }: { idempotencyKey: string }) =>
+    keys.push(idempotencyKey) > 1 || cluster.loseLock('order:7');
+  await cluster.advanceUntil(
+    run('chargeOrder', { locks: await cluster.connect(), payments: { charge } }, 'chargeOrder(7)'),
+  );
+  expect(keys).toEqual(['order-7', 'order-7']);
+});
+
 test('the recipe for a retried request returns the first response, also if its run was not recorded', async () => {
   await using cluster = await testCluster();
   const clients = await twoClients(cluster);

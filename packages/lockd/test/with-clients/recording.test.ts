@@ -1,7 +1,7 @@
 /** Tests when `once` and `cronJob` record a job as completed. */
 import type { HeldLock, LockClient } from '@lockd/client';
 import { type TestCluster, testCluster } from 'lockd/testing';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 
 type Body = (lock: HeldLock) => Promise<unknown>;
 
@@ -62,6 +62,7 @@ describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
 
   beforeEach(async () => {
     const prefix = `${++testCount}:`;
+    vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     client = await cluster.connect({ prefix, trackHolding, onReleaseError: ignore });
     other = await cluster.connect({ prefix });
     [outcomes, started] = [{}, []];
@@ -89,6 +90,10 @@ describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
       Object.keys(outcomes)
         .filter((key) => outcomes[key] === 'recorded')
         .toSorted(),
+    );
+    const warned = JSON.stringify(vi.mocked(process).emitWarning.mock.calls);
+    expect(Object.keys(outcomes).filter((key) => outcomes[key] === 'recorded' && warned.includes(`(${key})`))).toEqual(
+      [],
     );
     return outcomes;
   }

@@ -1,6 +1,6 @@
 import type { HeldLock, LockClient } from '@lockd/client';
 import { type TestCluster, testCluster } from 'lockd/testing';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
 let cluster: TestCluster;
 let client: LockClient;
@@ -121,4 +121,17 @@ describe('the `minHold` of a re-entry counts from that re-entry', () => {
     await cluster.advance('5s');
     expect(await client.tryAcquire('x')).toMatchObject({ ok: true });
   });
+});
+
+test('`reentrant: true` still re-enters, and warns once in a process, unlike the other values', async () => {
+  await using cluster = await testCluster();
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const [client, other] = [await cluster.connect(), await cluster.connect()];
+  await client.withLock('a', { reentrant: false }, (lock) => client.withLock('a', { reentrant: lock }, () => {}));
+  expect(warn).not.toHaveBeenCalled();
+  await client.withLock('a', () => client.withLock('a', { reentrant: true }, (lock) => expect(lock.holdCount).toBe(2)));
+  await other.tryLock('b', { reentrant: true });
+  expect(warn.mock.calls).toMatchObject([
+    [expect.stringMatching(/"a".*reentrant: lock/), { code: 'LOCKD_DEPRECATED' }],
+  ]);
 });

@@ -12,7 +12,7 @@ describe('maxHold', () => {
     let tick: Tick | undefined;
     const hang = (given: Tick): unknown => {
       tick ??= given;
-      return starts.length > 1 || a.acquire('job', { reentrant: true }).then(never);
+      return starts.length > 1 || a.acquire('job', { reentrant: given }).then(never);
     };
     const job = schedule(a, DAILY, hang, { maxHold: '2s' });
     await cluster.advance('3.9s');

@@ -85,7 +85,7 @@ export const REVOKE = { ...FORCE, lockDelay: [0, 1000] } as const satisfies Tabl
 
 export const KEYED = { ...WAIT, mode: ACQUIRE.mode, metadata: METADATA } as const satisfies Table;
 
-export const CANDIDATE = { signal: SIGNAL, metadata: METADATA } as const satisfies Table;
+export const CANDIDATE = { signal: SIGNAL, metadata: METADATA, lease: ACQUIRE.lease } as const satisfies Table;
 
 export const WEB_LOCK = {
   mode: ACQUIRE.mode,

@@ -3,7 +3,7 @@ import { ClientCore, type CoreOptions, type CoreParts } from '../../core/client-
 import { offAbort, onAbort } from '../../errors/abort-relay.ts';
 import { settledAs } from '../../errors/deferred.ts';
 import { invalid, showCallers } from '../../errors/errors.ts';
-import { warnOfListenerError, warnOfLoss } from '../../errors/warnings.ts';
+import { warnOfListenerError } from '../../errors/warnings.ts';
 import { canonicalName, DEFAULT_SESSION_TTL_MS, LIMITS, shortened } from '../../protocol/index.ts';
 import { realClock } from '../../time/clock.ts';
 import { realRandom } from '../../time/random.ts';
@@ -122,7 +122,7 @@ export async function connectFor(
       requestTimeoutMs: settingMs(options.requestTimeout, '`requestTimeout`', 1) ?? 10_000,
       releaseTimeoutMs: settingMs(options.releaseTimeout, '`releaseTimeout`', 1) ?? 5000,
       maxPending: options.maxPending ?? 100_000,
-      onReleaseError: options.onReleaseError ?? ((error): void => warnOfLoss(error, core.timers.warningClock)),
+      onReleaseError: options.onReleaseError ?? undefined,
       onListenerError: asLastResort(options.onListenerError ?? warnOfListenerError),
     },
     {

@@ -173,18 +173,18 @@ export interface ConnectOptions {
   readonly maxPending?: number | undefined;
   /**
    * Whether to track which `withLock` callbacks enclose each call, and so which locks the caller already holds.
-   * `reentrant: true` and deadlock detection use this information, and so does `once` to detect an interrupted job.
-   * Node.js only. Before Node 24, tracking makes every `await` of the process slower while a callback runs under a
-   * lock.
+   * Deadlock detection uses this information, `once` to detect an interrupted job, and `close` to stop a batch between
+   * two items. Node.js only. Before Node 24, tracking makes every `await` of the process slower while a callback runs
+   * under a lock.
    *
    * @defaultValue true
    */
   readonly trackHolding?: boolean | undefined;
   /**
-   * Called with the error of a release that nobody awaits, and with the `LockLost` of a lock that was lost inside its
-   * `await using` block.
+   * Called with the error of a release that nobody awaits, with the `LockLost` of a lock that was lost inside its
+   * `await using` block, and with a LOCKD_CLOSED error that names the work which `close()` gives up on.
    *
-   * @defaultValue in Node.js, a process warning for a `LockLost`; other errors are ignored
+   * @defaultValue a warning for a `LockLost`, and LOCKD_WORK_UNFINISHED for that work; other errors are ignored
    */
   readonly onReleaseError?: ((error: unknown) => void) | undefined;
   /**

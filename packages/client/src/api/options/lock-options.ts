@@ -72,9 +72,10 @@ export interface AcquireLockOptions {
    * `{ reentrant: lock }`: the call gets the same fencing token, or rejects if the lock is lost or released. Each
    * acquire is released separately, and the last release frees the lock. Parallel re-entries run together.
    *
-   * In Node.js, `true` selects the lock of an enclosing callback for the same name, and rejects with its `LockLost`
-   * while that callback runs. Without such a lock, it takes a new one. That also happens in a timer or a branch of
-   * `Promise.all` that outlives the callback, and the new fencing token does not protect what was read before.
+   * The value `true` is deprecated, and warns with LOCKD_DEPRECATED. In Node.js, it selects the lock of that name in
+   * the current async context. A database callback or a queue's task can inherit the context of another request, and
+   * then enters that request's lock. Without such a lock, it takes a new one. That also happens in a timer or a branch
+   * of `Promise.all` that outlives the lock's callback, and the new fencing token does not protect what was read before.
    *
    * A `lease` or `maxHold` passed to the inner (re-entering) acquire applies to that acquire only. If both acquires
    * set `minHold` or `lockDelay`, the longer value applies. The `minHold` of the inner acquire counts from the time of

@@ -81,7 +81,9 @@ async function callFunction(schedule: Schedule, lock: HeldLock, run: Run): Promi
     });
   } catch (thrown) {
     error = thrown;
-    outcome = lock.signal.aborted || (shutdown.hasBegun && isOfClose(thrown)) ? 'interrupted' : 'failed';
+    hold.hasFailedBody = true;
+    // `lock.signal` would count as a read by the application, and interrupt the jobs that still run inside the tick.
+    outcome = hold.signal.aborted || (shutdown.hasBegun && isOfClose(thrown)) ? 'interrupted' : 'failed';
   }
   hasEnded = true;
   cancelAlarm?.();
