@@ -22,6 +22,7 @@ const EXPLAINED_BY: Readonly<Record<string, readonly Cause[]>> = {
   'warning LOCKD_SCHEDULE_UNRECORDED': ['outage'],
   'warning LOCKD_SEVERAL_DATA_DIRS': ['wipe'],
   'warning LOCKD_SLOW_WRITES': ['disk'],
+  'warning LOCKD_WORK_UNFINISHED': ['outage'],
   'log cannot reach a peer': ['stop', 'outage'],
   'log the link to a peer ended': ['stop', 'outage'],
   'log closed the link to an unresponsive peer': ['outage'],

@@ -1,4 +1,4 @@
-import type { HeldLock, LockClient, ScheduledJob } from '@lockd/client';
+import { type HeldLock, type LockClient, LockLost, type ScheduledJob } from '@lockd/client';
 import { ticksOf } from '@lockd/client/protocol';
 import type { Time } from '../clock.ts';
 import type { Random } from '../random.ts';
@@ -9,6 +9,8 @@ const PERMITS = 2;
 const PAUSE_MS = 6000;
 const POLL_MS = 100;
 const TERM_MS = 10_000;
+/** The length of an item, for each worker of the batch. Both are well within the margin of `close()`. */
+const ITEMS_MS = [290, 370];
 const HELD_EVERY_NS = 500e6;
 
 interface WorkloadParts {
@@ -26,6 +28,8 @@ interface WorkloadParts {
   readonly restMs: (meanMs: number) => number;
   /** Whether this process pauses schedules. Only one may, so that nobody ends another's pause. */
   readonly isOperator: () => boolean;
+  /** Whether the client has `trackHolding`, without which `close()` cannot stop a batch between two items. */
+  readonly tracksHolding: boolean;
 }
 
 /** Uses a client as the guides describe, in a real or a simulated process, and writes what it observes to the journal. */
@@ -65,6 +69,7 @@ export class Workload {
     void this.#lane(1000, () =>
       locks.election('poller').run((term) => this.#work(term, stretch * TERM_MS).then(() => term.release())),
     );
+    if (parts.tracksHolding) void this.#lane(500, () => this.#runBatch());
   }
 
   /** Starts no more ticks or requests. Resolves when the running requests have ended. */
@@ -167,6 +172,33 @@ export class Workload {
       this.#runJob(job, false, lock, random.between(20, 300)),
     );
     if (ran) journal({ type: 'recorded', ...job });
+  }
+
+  /** Runs a batch that never ends, so that it outlasts the drain of every process that has it. */
+  async #runBatch(): Promise<void> {
+    const { locks, journal } = this.#parts;
+    await locks.withLock('batch', { wait: Number.POSITIVE_INFINITY }, async ({ signal }) => {
+      const onError = (error: unknown): void => {
+        if (!(error instanceof LockLost && error.reason === 'client-closed')) journal(messageOf('error', error));
+      };
+      await Promise.all(ITEMS_MS.map((ms, worker) => this.#runItems(`item:${worker}`, ms, signal).catch(onError)));
+    });
+  }
+
+  /** Continues at the last recorded item, so an item that has finished without a record runs again. */
+  async #runItems(name: string, ms: number, signal: AbortSignal): Promise<void> {
+    const { locks, time, journal } = this.#parts;
+    const { completions = [] } = await locks.inspect(name);
+    for (let item = Math.max(0, ...completions.map(({ key }) => Number(key))); !signal.aborted; item++) {
+      const job = { name, key: String(item) };
+      const { ran } = await locks.once(name, { key: job.key, keep: '10m' }, async (lock) => {
+        journal({ type: 'started', ...job, isTick: false, token: lock.token });
+        await time.sleep(ms);
+        lock.assertHeld();
+        journal({ type: 'finished', ...job });
+      });
+      if (ran) journal({ type: 'recorded', ...job });
+    }
   }
 
   async #pauseAndResume(): Promise<void> {

@@ -1,5 +1,5 @@
-import { sampleSize } from '@lockd/testkit';
-import { LockTable } from 'lockd/service';
+import { HANG_MS, sampleSize } from '@lockd/testkit';
+import { LockTable, TestCluster } from 'lockd/service';
 import { describe, expect, test, vi } from 'vitest';
 import { checkSeed } from '../../src/sim/service/mixed/check-seed.ts';
 import type { Program, ProgramClient, Step, Task } from '../../src/sim/service/mixed/program.ts';
@@ -13,7 +13,12 @@ test(`randomly generated SDK programs from ${SEEDS} seeds violate no guarantee o
 }, async () => {
   const first = Math.abs(Number(process.env['FC_SEED']));
   for (let seed = first; seed < first + SEEDS; seed++)
-    expect(await checkSeed(seed, { limitMs: 30_000 })).toBeUndefined();
+    expect(await checkSeed(seed, { limitMs: HANG_MS })).toBeUndefined();
+});
+
+test('a seed that runs out of time fails', async () => {
+  vi.spyOn(TestCluster, 'open').mockReturnValue(new Promise(() => {}));
+  expect(await checkSeed(1, { limitMs: 10 })).toMatch(/^FAIL seed 1 ran out of time: only 0 of its 5 programs/);
 });
 
 function withLock(name: string, workMs: number, options: object = {}, ...body: Step[]): Step {
@@ -147,6 +152,26 @@ describe('jobs and drains', () => {
       await expect(runProgram(program(0, [0, step], [0, idle]))).resolves.toBeUndefined();
     },
   );
+});
+
+describe('a batch that outlasts the drain', () => {
+  const batch = program(0, [0, { call: 'batch', name: 'a', outer: 'schedule', drain: 1000, itemMs: 220, workers: 2 }]);
+
+  test('violates no guarantee', async () => {
+    await expect(runProgram(batch)).resolves.toBeUndefined();
+  });
+
+  test.each([
+    ['does not find the running items', { trackHolding: false }],
+    ['waits too briefly for them', { releaseTimeout: 2 }],
+  ])('fails the checker if close() %s', async (_, fault) => {
+    // oxlint-disable-next-line typescript/unbound-method -- it is applied to the cluster below
+    const { connect } = TestCluster.prototype;
+    vi.spyOn(TestCluster.prototype, 'connect').mockImplementation(function (this: TestCluster, options) {
+      return connect.call(this, { ...options, ...fault });
+    });
+    await expect(runProgram(batch)).rejects.toMatchObject({ promise: 'a drain stops a batch between two items' });
+  });
 });
 
 describe('a tick that close() interrupts', () => {

@@ -14,6 +14,7 @@ const OF_STARTS = [
   'warning LOCKD_SCHEDULE_NEW_CLUSTER',
   'warning LOCKD_CREATING_CLUSTER',
 ];
+const OF_INTERRUPTIONS = ['error LOCKD_LOST', 'warning LOCKD_RESULT_UNRECORDED'];
 /** No fault causes these, or an error without one of lockd's codes. */
 const OF_MISTAKES = [
   'error LOCKD_DEADLOCK',
@@ -90,7 +91,7 @@ export class JournalChecks {
   }
 
   #needsCause(by: string, kind: string): boolean {
-    if (kind === 'error LOCKD_LOST' && this.#isUntrackedDrain(by)) return false;
+    if (OF_INTERRUPTIONS.includes(kind) && this.#isUntrackedDrain(by)) return false;
     if (this.isOrderly) return !OF_STARTS.includes(kind);
     return OF_MISTAKES.includes(kind) || /^(?:error|onError) (?!LOCKD_)/.test(kind);
   }

@@ -89,7 +89,8 @@ export class Workloads {
   begin(): void {
     this.#stopListening = onWarning((code, text) => {
       const isOfSteal = code === 'LOCKD_LOST' && text.includes(this.#account.name);
-      if (!isOfSteal) this.running?.({ type: 'message', kind: `warning ${code}`, text });
+      // The deposits use `reentrant: true` on purpose.
+      if (!isOfSteal && code !== 'LOCKD_DEPRECATED') this.running?.({ type: 'message', kind: `warning ${code}`, text });
     });
     // The lanes steal locks, and let calls fail.
     if (this.#hasLanes) this.checks.expect(undefined);
@@ -155,6 +156,7 @@ export class Workloads {
       progress: this.progress,
       stretch: this.#stretch,
       restMs: (meanMs) => this.#untilBurstMs(meanMs, random),
+      tracksHolding: this.tracksHolding,
       isOperator: () => {
         if (this.#operator?.isAlive !== true) this.#operator = process;
         return this.#operator === process;

@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-/** The tests with real processes inject this bug and the next one too. */
+/** The tests with real processes inject this bug and the next two as well. */
 export const LIMIT_TOO_HIGH: PlantedBug = {
   name: 'limit-too-high',
   what: 'a semaphore requests one permit more than its limit',
@@ -23,10 +23,21 @@ export const TICK_DROPPED: PlantedBug = {
   shownBy: { world: 'embedded', seed: 1, faults: ['a deploy between ticks'], promise: 'no tick lost' },
 };
 
+export const ABORT_DURING_ITEM: PlantedBug = {
+  name: 'abort-during-item',
+  what: 'close() aborts the signal of a batch while its items run, and does not warn of them',
+  edits: [
+    { module: 'client/dist/api/shutdown', find: '!this.#sections.jobs.late.beginOvertime(stop)', replace: 'true' },
+    { module: 'client/dist/api/jobs', find: 'if (this.#mayBeNested(job, outer))', replace: 'if (false)' },
+  ],
+  shownBy: { world: 'embedded', seed: 7, faults: ['rolling deploy with surge'], promise: 'no job repeated' },
+};
+
 /** Bugs that only a whole application shows. */
 export const APPLICATION_BUGS: readonly PlantedBug[] = [
   LIMIT_TOO_HIGH,
   TICK_DROPPED,
+  ABORT_DURING_ITEM,
   {
     name: 'gap-not-reported',
     what: 'no warning names the ticks of a long outage',

@@ -9,7 +9,7 @@ import * as OPTIONS from './options.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
 import { asJob, asTick, underLock } from './requests.ts';
-import { clusterName, type Grant, jobOf, type Scope, THROWN, withSignal } from './scope.ts';
+import { clusterName, type Grant, jobOf, releaseTimeoutMsOf, type Scope, THROWN, withSignal } from './scope.ts';
 
 export interface Call<Args extends OPTIONS.Table = OPTIONS.Table, Options extends OPTIONS.Table = OPTIONS.Table> {
   /** How often the generator picks this call, relative to the other calls. */
@@ -54,7 +54,8 @@ const LATCH = {
   ],
 } as const;
 
-const DEFAULT_RELEASE_TIMEOUT_MS = 5000;
+/** Enough for the shortest items of a batch to outlast the longest drain. */
+const ITEMS_PER_WORKER = 14;
 
 /** A counter that gives each keyed lock a unique key. The key's value does not affect a run. */
 let keyCount = 0;
@@ -576,6 +577,48 @@ const DEPOSITS = {
   }),
 };
 
+/** The steps of a loop of `once` jobs. Only `batch` is generated. */
+const BATCHES = {
+  /** Runs the items under the lock of the call `outer`, and closes the client with a drain that they outlast. */
+  batch: call({
+    weight: 1,
+    args: {
+      ...NAME,
+      outer: ['withLock', 'schedule', 'cronJob', 'elect'],
+      drain: [1000, 300, 2000],
+      itemMs: [220, 700, 1500],
+      workers: [2, 1, 3],
+    },
+    options: {},
+    body: 'locked',
+    run(scope, { outer, name, drain, ...items }) {
+      const body = [
+        { call: 'drain', drain, reenters: false },
+        { ...items, call: 'items' },
+      ];
+      const own = { withLock: {}, elect: {}, schedule: { forMs: 1200 }, cronJob: { key: 'batch' } };
+      return scope.run(scope, [{ call: outer, name, workMs: 100, heedsSignal: true, body, ...own[outer] }]);
+    },
+  }),
+  /** Checks the signal of the enclosing lock before each item. The last worker's items also run the nested steps. */
+  items: call({
+    weight: 0,
+    args: { itemMs: [0], workers: [1] },
+    options: {},
+    async run(scope, { itemMs, workers, body = [] }) {
+      const { signal } = (scope.grants[0] as Grant).view;
+      const work = async (_: unknown, worker: number): Promise<void> => {
+        const steps = [{ call: 'sleep', ms: itemMs - 30 * worker }, ...(worker === workers - 1 ? body : [])];
+        for (let item = 0; item < ITEMS_PER_WORKER && !signal.aborted; item++)
+          await scope.run(scope, [
+            { call: 'once', name: `item ${worker}`, key: `item ${item}`, workMs: 0, body: steps },
+          ]);
+      };
+      await Promise.all(Array.from({ length: workers }, work));
+    },
+  }),
+};
+
 const OTHERS = {
   /**
    * Runs a `once` or cron job inside `withLock()`, or while the client is the elected leader. While the job runs,
@@ -627,9 +670,9 @@ const OTHERS = {
       await stage.sleep(afterMs);
       const startMs = stage.nowMs();
       actor.isClosing = true;
-      stage.witness.closing?.(actor, options?.drain ?? 0);
+      stage.witness.closing?.(actor, options?.drain ?? 0, options?.force === true);
       await (options === undefined ? actor.client[Symbol.asyncDispose]() : actor.client.close(options));
-      const limitMs = (options?.drain ?? 0) + (actor.options.releaseTimeout ?? DEFAULT_RELEASE_TIMEOUT_MS);
+      const limitMs = (options?.drain ?? 0) + releaseTimeoutMsOf(actor);
       const tookMs = stage.nowMs() - startMs;
       if (tookMs > limitMs + 1) throw new Violation('every wait settles', `close() of ${actor.name} took ${tookMs} ms`);
     },
@@ -798,7 +841,7 @@ const OTHERS = {
   }),
 };
 
-export const CALLS = { ...LOCKS, ...UNDER_A_LOCK, ...DEPOSITS, ...OTHERS };
+export const CALLS = { ...LOCKS, ...UNDER_A_LOCK, ...DEPOSITS, ...BATCHES, ...OTHERS };
 
 /** Runs steps in order. A step that fails does not stop the next one, except for `throw`, which ends the body. */
 export async function runSteps(scope: Scope, steps: readonly Step[] = []): Promise<void> {

@@ -22,6 +22,7 @@ const CENTRAL: ReadonlySet<string> = new Set([
   'contend',
   'once',
   'enclosedJob',
+  'batch',
   'deposit',
   'mode',
   'steal',

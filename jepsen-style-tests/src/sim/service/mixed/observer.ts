@@ -2,7 +2,7 @@ import { type HolderInfo, LockdError, LockLost, type NameInfo } from '@lockd/cli
 import { Violation } from '../../world/violation.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
-import { type Actor, type Grant, type JobRun, jobOf, type Request, type Witness } from './scope.ts';
+import { type Actor, type Grant, type JobRun, jobOf, type Request, releaseTimeoutMsOf, type Witness } from './scope.ts';
 
 /** Tolerance for comparing times, because clocks count whole milliseconds. */
 const ROUNDING_MS = 2;
@@ -64,6 +64,12 @@ export class Observer implements Witness {
   readonly #reentries = new Set<Request>();
   /** For each closing client, the latest time at which the drain of its `close()` ends. */
   readonly #drainEndsMs = new Map<Actor, number>();
+  /** For each closing client, how long an item of a batch may take. It is 0 after `force`, or a second `close()`. */
+  readonly #marginsMs = new Map<Actor, number>();
+  /** For each running job, the signals of enclosing locks that were read and had not aborted at its start. */
+  readonly #batchSignals = new Map<Grant, readonly AbortSignal[]>();
+  /** The jobs that started while their client was closing. */
+  readonly #lateJobs = new Set<Grant>();
   /** Clients whose `close({ drain })` may interrupt a job, because one of the documented exceptions applies. */
   readonly #mayInterrupt = new Set<Actor>();
   /** When each name was first scheduled. */
@@ -122,7 +128,7 @@ export class Observer implements Witness {
     this.#waiting.delete(request);
     if (request.options.steal === undefined) this.#requests.set(request, nowMs);
     const waitedMs = nowMs - request.askedMs;
-    if (nowMs > request.dueMs + ROUNDING_MS)
+    if (nowMs > this.#dueMsOf(request) + ROUNDING_MS)
       throw new Violation('every wait settles', `${describe(request)} is answered after ${waitedMs} ms`);
     if (!(error instanceof LockdError)) return;
     if (error.code === 'LOCKD_WAIT_TIMEOUT' && waitedMs < (request.options.wait ?? 0) - ROUNDING_MS)
@@ -132,6 +138,13 @@ export class Observer implements Witness {
       throw new Violation('a drain lets work finish', `${describe(request)} cannot re-enter its lock`);
     if (error.code === 'LOCKD_DEADLOCK' && !this.#isInCycle(request))
       throw new Violation('no false deadlock', `${describe(request)} is refused, and is in no cycle of waits`);
+  }
+
+  /** A nested job can wait for the items of a batch, and then for its lock again, until the deadline of `close()`. */
+  #dueMsOf({ dueMs, key, enclosing, actor }: Request): number {
+    const drainEndsMs = this.#drainEndsMs.get(actor) ?? Number.POSITIVE_INFINITY;
+    const mayBeDelayed = key !== undefined && enclosing.length > 0 && drainEndsMs <= dueMs;
+    return mayBeDelayed ? Math.max(dueMs, drainEndsMs + releaseTimeoutMsOf(actor)) : dueMs;
   }
 
   granted(grant: Grant): void {
@@ -169,6 +182,18 @@ export class Observer implements Witness {
     (this.#seen.get(grant) as Seen).isInBody = false;
     const isLost = ({ signal }: Seen): boolean => signal?.aborted === true && !isClosedLoss(signal.reason);
     if (this.#aroundJobs.get(grant.request)?.some(isLost) === true) this.#orphanedJobs.add(grant.request);
+    this.#checkItem(grant);
+  }
+
+  /** Checks that `close()` has aborted no enclosing signal during a job that fits the margin. */
+  #checkItem(grant: Grant): void {
+    const { request } = grant;
+    if (this.#batchSignals.get(grant)?.some(({ reason }) => isClosedLoss(reason)) !== true) return;
+    // A job inside a late job can start until the end of the margin.
+    if (this.#mayInterrupt.has(request.actor) || request.enclosing.some((each) => this.#lateJobs.has(each))) return;
+    const tookMs = this.#parts.nowMs() - (this.#requests.get(request) as number);
+    if (tookMs < (this.#marginsMs.get(request.actor) ?? 0) - ROUNDING_MS)
+      throw new Violation('a drain stops a batch between two items', `${describe(request)} took only ${tookMs} ms`);
   }
 
   following(grant: Grant, signal: AbortSignal): void {
@@ -181,7 +206,9 @@ export class Observer implements Witness {
     seen.signal = signal;
   }
 
-  closing(actor: Actor, drainMs: number): void {
+  closing(actor: Actor, drainMs: number, isForced: boolean): void {
+    const hasMargin = !isForced && !this.#marginsMs.has(actor);
+    this.#marginsMs.set(actor, hasMargin ? Math.min(drainMs, releaseTimeoutMsOf(actor) / 2) : 0);
     const endsMs = this.#event(`${actor.name} closes with a drain of ${drainMs} ms`) + drainMs;
     this.#drainEndsMs.set(actor, Math.min(endsMs, this.#drainEndsMs.get(actor) ?? endsMs));
   }
@@ -218,6 +245,9 @@ export class Observer implements Witness {
         throw new Violation('a recorded job never reruns', `${describe(request)} runs ${job} again`);
     }
     this.#runs.set(run, {});
+    const signals = this.#aroundJobs.get(request)?.flatMap(({ signal }) => (signal?.aborted === false ? [signal] : []));
+    this.#batchSignals.set(run.grant, signals ?? []);
+    if (request.actor.isClosing) this.#lateJobs.add(run.grant);
   }
 
   jobEnded(job: string, run: JobRun | undefined, ran: boolean | undefined, error: unknown): void {

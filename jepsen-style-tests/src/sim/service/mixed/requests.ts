@@ -138,7 +138,11 @@ export async function underLock<Options extends RequestOptions, Result>(
     try {
       await (wanted.around?.(grant, run) ?? run(scope.jobs));
     } finally {
-      stage.witness.left(grant);
+      try {
+        stage.witness.left(grant);
+      } catch (violation) {
+        stage.fail(violation);
+      }
     }
   };
   const { reentrant, ...others } = withSignal(scope, options);

@@ -79,7 +79,7 @@ export interface Witness {
   left(grant: Grant): void;
   /** Called when the program reads the lock's abort signal. */
   following?(grant: Grant, signal: AbortSignal): void;
-  closing?(actor: Actor, drainMs: number): void;
+  closing?(actor: Actor, drainMs: number, isForced: boolean): void;
   /** Called when `close()` has ended a watch. */
   watchEnded?(actor: Actor): void;
   jobStarted?(run: JobRun): void;
@@ -141,6 +141,10 @@ export const THROWN: Error = new Error('thrown by the program');
 
 export function clusterName({ options }: Actor, name: string): string {
   return `${options.prefix ?? ''}${name}`;
+}
+
+export function releaseTimeoutMsOf({ options }: Actor): number {
+  return options.releaseTimeout ?? 5000;
 }
 
 export function jobOf({ names }: Pick<Request, 'names'>, key: string): string {
