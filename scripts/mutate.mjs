@@ -1,6 +1,6 @@
 // `npm run mutate -- SOURCE… TEST…`: mutates the source files with Stryker, and lists the mutants that the test files
 // miss. Stryker is large and rarely needed, so it is installed into .tsbuild on first use.
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './lib/root.mjs';
 import { becomeNode, run } from './lib/run.mjs';
@@ -31,6 +31,7 @@ const { projects, globalSetup, ...test } = base.test;
 export default { ...base, root: ${JSON.stringify(root)}, test: { ...test, include: ${JSON.stringify(tests)} } };
 `,
 );
+const report = join(folder, 'report.json');
 const configuration = {
   mutate: sources,
   mutator: { excludedMutations: ['StringLiteral'] },
@@ -43,10 +44,27 @@ const configuration = {
   plugins: [join(installed, 'vitest-runner/dist/src/index.js')],
   testRunner: 'vitest',
   vitest: { configFile: join(folder, 'vitest.config.mjs'), related: false },
-  reporters: ['clear-text', 'progress'],
+  reporters: ['clear-text', 'progress', 'json'],
+  jsonReporter: { fileName: report },
 };
 writeFileSync(join(folder, 'stryker.json'), JSON.stringify(configuration));
+rmSync(report, { force: true });
+process.once('exit', printTimeouts);
 becomeNode([stryker, 'run', join(folder, 'stryker.json')]);
+
+/** Stryker counts a timeout as a detection, but on a busy machine, a mutant that no test detects can time out too. */
+function printTimeouts() {
+  if (!existsSync(report)) return;
+  const lines = Object.entries(JSON.parse(readFileSync(report, 'utf8')).files).flatMap(([file, { mutants }]) =>
+    mutants
+      .filter(({ status }) => status === 'Timeout')
+      .map(({ location: { start }, replacement }) => `  ${file}:${start.line}:${start.column}  ${replacement}\n`),
+  );
+  if (lines.length === 0) return;
+  process.stdout.write(
+    `\nUndecided: these mutants timed out, but the score counts them as detected. Check that each causes a hang:\n${lines.join('')}`,
+  );
+}
 
 function installStryker() {
   if (existsSync(stryker)) return 0;

@@ -3,7 +3,7 @@ import { cp, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@lockd/client';
-import { waitFor } from '@lockd/testkit';
+import { until, waitFor } from '@lockd/testkit';
 import { sleep } from '../clock.ts';
 import { registerChild } from '../cluster/child-registry.ts';
 import type { NodeProcess } from '../cluster/node-process.ts';
@@ -142,7 +142,7 @@ async function takeCopies(set: NodeSet, victim: string, other: string, parent: s
   const copy = (from: NodeProcess, to: string): Promise<void> => cp(raftDirectory(from), to, { recursive: true });
   const goOn = async (prefix: string): Promise<void> => {
     await Promise.all(nodes.filter(({ state }) => state === 'dead').map((stopped) => stopped.start()));
-    await set.settled(20_000);
+    await set.settled();
     await hold(set, prefix);
   };
   await node.terminate();
@@ -176,7 +176,7 @@ async function hold(set: NodeSet, prefix: string): Promise<void> {
   }
   // The client is closed in the background. The test needs only the log entries that it has written.
   client.close().catch(() => {});
-  await set.settled(20_000);
+  await set.settled();
 }
 
 let copyCount = 0;
@@ -277,13 +277,14 @@ async function judgeByPeers(set: NodeSet, victim: string, other: string, copies:
   tally.count('rolled back by several starts, beside its cluster', ...(await outcomeOf()));
   const [outcome, detail] = await startWith(copies.foreign).then(
     outcomeOf,
-    ({ message }: Error) => ['refused', message] as const,
+    // A start that has only timed out is no refusal.
+    (error: Error) => (node.state === 'dead' ? (['refused', error.message] as const) : Promise.reject(error)),
   );
   tally.count(`with the directory of ${other}, beside its cluster`, outcome, detail);
   // Each start increments a counter in the data directory, by which peers detect a rollback. Start from the same copy
   // twice, so that the second start repeats the counter's value instead of lowering it.
   await startWith(copies.stopped);
-  await waitFor(async () => (await set.statusOf(victim))?.role === 'follower', 10_000);
+  await until(`${victim} to follow the leader`, async () => (await set.statusOf(victim))?.role === 'follower');
   await startWith(copies.stopped);
   tally.count('rolled back by exactly one start, beside its cluster', ...(await outcomeOf()));
   await node.terminate();

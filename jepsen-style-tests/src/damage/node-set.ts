@@ -1,6 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { LOCKD_BIN, waitFor } from '@lockd/testkit';
+import { LOCKD_BIN, until } from '@lockd/testkit';
 import { freePorts } from '../cluster/cluster.ts';
 import { lockd } from '../cluster/lockd-cli.ts';
 import { NodeProcess } from '../cluster/node-process.ts';
@@ -41,7 +41,7 @@ export class NodeSet {
         ...flags,
       ]);
     await Promise.all([...set.nodes.values()].map((node) => node.start()));
-    if (!(await set.settled(20_000))) throw new Error('the cluster did not bootstrap within 20 s');
+    await set.settled();
     return set;
   }
 
@@ -69,15 +69,13 @@ export class NodeSet {
     return (lines[0] as { nodes?: readonly StatusRow[] } | undefined)?.nodes?.find((row) => row.name === name);
   }
 
-  async leader(): Promise<string> {
-    const leader = await waitFor(async () => (await this.status()).leader ?? undefined, 20_000);
-    if (leader === undefined) throw new Error('no leader');
-    return leader;
+  leader(): Promise<string> {
+    return until('a leader', async () => (await this.status()).leader ?? undefined);
   }
 
-  /** Waits until every running node follows the same leader and has nearly all of its log. */
-  async settled(timeoutMs: number): Promise<boolean> {
-    const isSettled = await waitFor(async () => {
+  /** Waits until every running node follows the same leader and has nearly all of its log. Rejects on a timeout. */
+  async settled(): Promise<void> {
+    await until('all running nodes to follow a leader', async () => {
       const { leader, nodes } = await this.status();
       const running = nodes.filter(({ name }) => this.nodes.get(name)?.state === 'running');
       const furthest = Math.max(...running.map((row) => row.appliedIndex ?? 0));
@@ -85,8 +83,7 @@ export class NodeSet {
         (row) => (row.role === 'leader' || row.role === 'follower') && furthest - (row.appliedIndex ?? 0) < 2000,
       );
       return leader !== null && isFine && running.length > 0;
-    }, timeoutMs);
-    return isSettled === true;
+    });
   }
 
   async stop(): Promise<void> {

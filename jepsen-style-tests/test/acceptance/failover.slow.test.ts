@@ -1,5 +1,5 @@
 import { connect, type HeldLock } from '@lockd/client';
-import { WAIT_MS, waitFor } from '@lockd/testkit';
+import { until, WAIT_MS, waitFor } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
 import { monotonicNs } from '../../src/clock.ts';
 import { LockLoad } from '../support/lock-load.ts';
@@ -47,7 +47,7 @@ describe('kill -9 of real node processes', () => {
       for (let lock = 0; lock < 20; lock++) kept.push(await keeper.acquire(`kept:${lock}`));
       const waiting = keeper.acquire('kept:0', { wait: '60s' });
       const before = load.ledger.grants;
-      await waitFor(() => load.ledger.grants > before + 50, WAIT_MS);
+      await until('50 grants', () => load.ledger.grants > before + 50);
 
       await Promise.all([...cluster.nodes.values()].map((node) => node.kill()));
       await Promise.all([...cluster.nodes.values()].map((node) => node.start()));

@@ -4,7 +4,7 @@ import { JobCheck } from '../../soak/job-check.ts';
 import type { Cause, Entry, Stamped } from '../../soak/journal.ts';
 import { MessageCheck } from '../../soak/message-check.ts';
 import type { RunParts } from '../world/run.ts';
-import { Violation } from '../world/violation.ts';
+import { requirePassed } from '../world/verdicts.ts';
 import type { Cluster, Judge } from './judge.ts';
 
 /** Any start may be slow, because DNS and the Kubernetes API are faulty throughout. The first cluster is new too. */
@@ -76,13 +76,12 @@ export class JournalChecks {
     this.#addToJobs(cluster, entry);
   }
 
-  /** Throws a `Violation` that is named after the first check that fails. */
+  /** Throws a `Violation` if a check fails or is undecided. */
   finish(): void {
     const checks = [this.#holds, ...this.#jobs.values(), this.#gaps, this.#messages];
-    for (const { check, outcome, summary, judged } of checks.flatMap((each) => each.finish())) {
-      if (outcome === 'fail') throw new Violation(check, summary);
-      this.#parts.counters.add(`${outcome === 'undecided' ? outcome : 'judged'}: ${check}`, judged);
-    }
+    const verdicts = checks.flatMap((each) => each.finish());
+    for (const { check, judged } of verdicts) this.#parts.counters.add(`judged: ${check}`, judged);
+    requirePassed(verdicts);
   }
 
   /** Without `trackHolding`, all running jobs count as interrupted once `close()` aborts any signal, such as a term's. */

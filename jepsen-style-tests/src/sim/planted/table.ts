@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { type RangeOutcome, runRange } from '../range.ts';
+import { DECIDED } from '../world/verdicts.ts';
 import { PLANTED_BUGS } from './bugs.ts';
 import type { PlantedBug } from './planted-bug.ts';
 
@@ -51,7 +52,10 @@ async function tried(bug: PlantedBug): Promise<Row> {
     const clean = await seeds(bug, undefined, found);
     const isClean = clean.failed === undefined;
     const promise = failed.result.failure?.promise ?? '';
-    return { words: of(String(found), promise, isClean ? 'clean' : 'FAILS TOO'), isCaught: isClean };
+    return {
+      words: of(String(found), promise, isClean ? 'clean' : 'FAILS TOO'),
+      isCaught: isClean && promise !== DECIDED,
+    };
   } catch (error) {
     // Usually this means that one of the bug's source edits no longer matches the code.
     return { words: of('', `NOT PLANTED: ${String(error)}`, ''), isCaught: false };

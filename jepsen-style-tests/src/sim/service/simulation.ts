@@ -14,6 +14,7 @@ import { Founding } from '../world/founding.ts';
 import { activeNoise, limited } from '../world/noise.ts';
 import { type Run, type RunParts, runOnce } from '../world/run.ts';
 import type { Trace } from '../world/trace.ts';
+import { requirePassed } from '../world/verdicts.ts';
 import { Violation } from '../world/violation.ts';
 import { Beliefs } from './beliefs.ts';
 import { BoundClient } from './bound-client.ts';
@@ -336,13 +337,8 @@ class ServiceSimulation implements Run {
       silentClients: [],
       troubles: [],
     });
-    for (const { check, outcome, summary, failures, judged } of verdicts) {
-      this.#counters.add(`judged: ${check}`, judged);
-      if (outcome === 'undecided') this.#counters.add(`history undecided: ${check}`);
-      if (outcome !== 'fail') continue;
-      const story = failures[0]?.story.join('\n') ?? '';
-      throw new Violation(check, story === '' ? summary : `${summary}\n${story}`);
-    }
+    for (const { check, judged } of verdicts) this.#counters.add(`judged: ${check}`, judged);
+    requirePassed(verdicts);
     if (isServed && this.#isWhole && this.#asked < MIN_OPERATIONS)
       throw new Violation('enough happens', `clients asked ${this.#asked} times, and ${MIN_OPERATIONS} are the least`);
   }
