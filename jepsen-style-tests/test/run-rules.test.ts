@@ -12,11 +12,12 @@ import { thefts } from '../src/history/thefts.ts';
 import { Collector } from '../src/jepsen/collector.ts';
 import { parseCommand } from '../src/jepsen/options.ts';
 import { judgeRun, type RunFacts } from '../src/jepsen/run-checks.ts';
-import { isEnough, judgedTooLittle } from '../src/jepsen/thresholds.ts';
+import { ESSENTIAL_FAULTS, isEnough, judgedTooLittle } from '../src/jepsen/thresholds.ts';
 import { freezeAtWork } from '../src/nemesis/client-faults.ts';
 import type { FaultContext, FaultRecord, Victim } from '../src/nemesis/fault.ts';
 import { ALL_FAULTS, chooseFaults, runNemesis, scheduleOf } from '../src/nemesis/nemesis.ts';
 import { Random } from '../src/random.ts';
+import { faultSummary } from '../src/report/fault-summary.ts';
 import { UsageError } from '../src/usage.ts';
 import { WORKLOADS } from '../src/workload/messages.ts';
 
@@ -79,6 +80,16 @@ describe('the schedule of faults', () => {
     ]);
   });
 
+  test.each([1, 2, 1_619_417_572])('seed %i first kills and then isolates the leader, each until it works', (seed) => {
+    const faults = chooseFaults(['all']).filter(({ track }) => track === 'server');
+    const schedule = scheduleOf(faults, seed, 'server', ESSENTIAL_FAULTS);
+    const after = (worked: boolean): string | undefined => schedule.next(worked).value?.fault.kind;
+    expect([true, false, false].map(after)).toEqual(['kill-leader', 'kill-leader', 'kill-leader']);
+    expect([true, false].map(after)).toEqual(['isolate-leader', 'isolate-leader']);
+    const rest = faults.map(({ kind }) => kind).filter((kind) => !ESSENTIAL_FAULTS.includes(kind));
+    expect(new Set(rest.map(() => after(true)))).toEqual(new Set(rest));
+  });
+
   test('the harness selects faults to inject by name or group, and throws for an unknown name', () => {
     expect(chooseFaults(['kill-leader']).map(({ kind }) => kind)).toEqual(['kill-leader']);
     expect(chooseFaults(['none'])).toEqual([]);
@@ -100,6 +111,27 @@ describe('minimum activity for a valid run', () => {
   });
   const five = (kind: string): FaultRecord[] => Array.from({ length: 5 }, () => record(kind, true));
 
+  test('a default run is inconclusive until it has killed and isolated a leader', () => {
+    const missingAfter = (...records: FaultRecord[]) => isEnough(60, 2000, chooseFaults(['all']), records).missing;
+    expect(missingAfter(record('bridge', true), record('kill-leader', false))).toEqual([
+      'kill-leader worked 0 times of at least 1',
+      'isolate-leader worked 0 times of at least 1',
+    ]);
+    expect(missingAfter(record('kill-leader', true), record('isolate-leader', true))).toEqual([]);
+  });
+
+  test('the summary accounts for every chosen fault', () => {
+    const result = {
+      faults: [record('bridge', false), record('bridge', true)],
+      skipped: [{ kind: 'disk-full', why: 'it needs root' }],
+    };
+    expect(faultSummary(chooseFaults(['bridge', 'one-way', 'disk-full']), result)).toEqual([
+      'faults that worked: bridge 1/2',
+      'faults not reached (raise --seconds): one-way',
+      'faults skipped, as explained above: disk-full',
+    ]);
+  });
+
   test('a ten-minute Jepsen-style run is conclusive only with 20,000 operations and five effective injections of each fault', () => {
     expect(isEnough(600, 20_000, faults, [...five('kill-leader'), ...five('bridge')])).toEqual({
       isEnough: true,
@@ -117,7 +149,9 @@ describe('minimum activity for a valid run', () => {
   test('an injected fault that had no effect does not count toward the minimum number of faults for a Jepsen-style run', () => {
     const records = [...five('kill-leader'), ...five('bridge').slice(1), record('bridge', false)];
     expect(isEnough(600, 20_000, faults, records).missing).toEqual(['bridge worked 4 times of at least 5']);
-    expect(isEnough(30, 20_000, faults, [record('bridge', false)]).missing).toEqual(['no fault worked at all']);
+    expect(isEnough(30, 20_000, chooseFaults(['bridge']), [record('bridge', false)]).missing).toEqual([
+      'no fault worked at all',
+    ]);
   });
 
   test('a Jepsen-style run is inconclusive if it checked too few expiries or steals for its length and workloads', () => {

@@ -82,7 +82,7 @@ export class Subprocess {
     const event = await within(Promise.race([printed, this.#closed.then(() => undefined)]), timeoutMs);
     this.child.stdout.off('data', look);
     if (event !== undefined) return event;
-    const reason = this.#isClosed ? this.#exit : `waited ${timeoutMs} ms`;
+    const reason = this.#isClosed ? this.#exit : `waited ${timeoutMs} ms for the process to print it`;
     throw new Error(`no event ${name}: ${reason}\n${this.stderr.slice(-2000)}`);
   }
 

@@ -316,6 +316,11 @@ export class Cluster {
     return healthy === true;
   }
 
+  /** Names the last reported role of each initial member, for a message. */
+  describeRoles(): string {
+    return this.names.map((name) => `${name} ${this.status(name)?.role ?? 'silent'}`).join(', ');
+  }
+
   /** Every directed link between nodes. */
   get peerLinks(): readonly (readonly [from: string, to: string])[] {
     return this.everyone.flatMap((from) => this.everyone.filter((to) => to !== from).map((to) => [from, to] as const));

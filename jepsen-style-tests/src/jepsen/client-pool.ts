@@ -1,10 +1,11 @@
-import { waitFor } from '@lockd/testkit';
+import { WAIT_MS, waitFor } from '@lockd/testkit';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { FakeClock } from '../cluster/fake-clock.ts';
 import { PROCESS_WORKLOADS, type ProcessWorkload, type WorkerSpec } from '../workload/messages.ts';
 import { ClientProcess } from './client-process.ts';
 import type { Collector } from './collector.ts';
 import type { JepsenOptions } from './options.ts';
+import { StartTimeout } from './start-timeout.ts';
 import type { Store } from './store.ts';
 
 /**
@@ -68,9 +69,10 @@ export class ClientPool {
     if (lanes.length > 0) for (let i = 0; i < this.#options.clients; i++) starting.push(this.#add(lanes));
     if (this.#sets.length > 0) for (let i = 0; i < 2; i++) starting.push(this.#add(this.#sets));
     await Promise.all(starting);
-    const ready = await waitFor(() => [...this.#processes].every(({ isReady }) => isReady), 30_000);
-    if (ready === undefined)
-      throw new Error(`clients could not connect within 30 s: ${[...this.#collector.errors.keys()].join(', ')}`);
+    const unready = (): string[] => this.alive.flatMap(({ name, isReady }) => (isReady ? [] : name));
+    if (await waitFor(() => unready().length === 0, WAIT_MS)) return;
+    const errors = [...this.#collector.errors.keys()].join(', ') || 'none';
+    throw new StartTimeout(`each client to open a session (missing: ${unready().join(', ')}; errors: ${errors})`);
   }
 
   /**

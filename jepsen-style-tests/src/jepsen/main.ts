@@ -7,10 +7,10 @@ import { killAllChildren } from '../cluster/child-registry.ts';
 import { RunDirectoryError } from '../cluster/run-directory.ts';
 import { runEtcdControl } from '../control/control.ts';
 import { errorText } from '../error-text.ts';
-import { groupBy } from '../group-by.ts';
 import { historiesAt, readHistory } from '../history/history-reader.ts';
-import { ALL_FAULTS } from '../nemesis/nemesis.ts';
+import { ALL_FAULTS, chooseFaults } from '../nemesis/nemesis.ts';
 import { Random } from '../random.ts';
+import { faultSummary } from '../report/fault-summary.ts';
 import { renderReport } from '../report/report.ts';
 import { SETUP_FAULTS } from '../soak/faults.ts';
 import { runSoak } from '../soak/run.ts';
@@ -19,6 +19,7 @@ import { PROCESS_WORKLOADS } from '../workload/messages.ts';
 import { parseCommand, USAGE } from './options.ts';
 import { PLANTED_IN_NODES } from './planted-bugs.ts';
 import { commandOf, runJepsen } from './run.ts';
+import { StartTimeout } from './start-timeout.ts';
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -98,10 +99,8 @@ async function main(args: readonly string[]): Promise<number> {
       print('');
       for (const verdict of result.verdicts) printVerdict(verdict);
       print('');
-      const kinds = groupBy(result.faults, ({ kind }) => kind);
-      print(
-        `faults that worked: ${[...kinds].map(([kind, records]) => `${kind} ${records.filter(({ worked }) => worked).length}/${records.length}`).join(', ') || 'none'}`,
-      );
+      const chosen = chooseFaults(options.faults, options.isEmbedded, options.setup && SETUP_FAULTS[options.setup]);
+      for (const line of faultSummary(chosen, result)) print(line);
       if ('summary' in result) print(result.summary.join('\n'));
       else
         print(
@@ -132,7 +131,8 @@ main(process.argv.slice(2)).then(
   (error: unknown) => {
     killAllChildren();
     if (error instanceof UsageError) process.stderr.write(`${error.message}\n\n${USAGE}\n`);
-    else if (error instanceof RunDirectoryError) process.stderr.write(`${error.message}\n`);
+    else if (error instanceof RunDirectoryError || error instanceof StartTimeout)
+      process.stderr.write(`${error.message}\n`);
     else process.stderr.write(`could not be run: ${errorText(error)}\n`);
     process.exit(2);
   },

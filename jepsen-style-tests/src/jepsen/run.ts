@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
-import { BUILT_LOCKD, LOCKD_BIN, waitFor, within } from '@lockd/testkit';
+import { BUILT_LOCKD, LOCKD_BIN, WAIT_MS, waitFor, within } from '@lockd/testkit';
 import type { Exemption } from '../checker/exemptions.ts';
 import type { Verdict } from '../checker/verdict.ts';
 import { every, monotonicNs, sleep, wallMs } from '../clock.ts';
@@ -19,8 +19,9 @@ import { ClientPool } from './client-pool.ts';
 import { Collector } from './collector.ts';
 import { defaultTtlMs, type JepsenOptions, workloadsOf } from './options.ts';
 import { judgeRun } from './run-checks.ts';
+import { StartTimeout } from './start-timeout.ts';
 import { Store } from './store.ts';
-import { type Enough, isEnough, judgedTooLittle } from './thresholds.ts';
+import { type Enough, ESSENTIAL_FAULTS, isEnough, judgedTooLittle } from './thresholds.ts';
 
 /**
  * Bounds of the recovery phase: the time without faults at the end of a run. It lasts until every client has been
@@ -116,10 +117,9 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
   try {
     await stores.start();
     await cluster.start();
-    const leader = await cluster.waitForLeader(20_000);
-    if (leader === undefined) throw new Error('no leader within 20 s of the start');
-    if (!(await cluster.waitForHealth(20_000))) throw new Error('the cluster was not whole within 20 s of the start');
-    print(`${atSeconds()}  ${options.nodes} nodes run, ${leader} leads`);
+    if (!(await cluster.waitForHealth(WAIT_MS)))
+      throw new StartTimeout(`all nodes to follow one leader (${cluster.describeRoles()}; logs in ${directory})`);
+    print(`${atSeconds()}  ${options.nodes} nodes run, ${cluster.leader()?.name} leads`);
     await clients.start();
     beginNs = monotonicNs();
 
@@ -158,6 +158,7 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
     const nemesis = runNemesis({
       context,
       faults,
+      opening: ESSENTIAL_FAULTS,
       seed,
       onOver: (span) => spans.push(span),
       onBegin: (fault) => (current = new Map(current).set(fault.track, fault.kind)),

@@ -1,9 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { waitFor, within } from '@lockd/testkit';
+import { WAIT_MS, waitFor, within } from '@lockd/testkit';
 import { registerChild } from '../cluster/child-registry.ts';
 import { readJsonLines } from '../cluster/json-lines.ts';
 import { StoreClient } from '../workload/store-client.ts';
+import { StartTimeout } from './start-timeout.ts';
 
 /** The process of the external data store, whose data the locks protect. */
 export class Store {
@@ -26,8 +27,8 @@ export class Store {
       else this.#last.set(JSON.stringify([set, client]), event.event);
       if (event.event === 'write') this.#writes.push({ client, set });
     });
-    if ((await waitFor(() => (this.port === 0 ? undefined : true), 10_000, 10)) === undefined)
-      throw new Error('the store did not start');
+    if ((await waitFor(() => (this.port === 0 ? undefined : true), WAIT_MS, 10)) === undefined)
+      throw new StartTimeout('the process that stores the protected sets to listen');
   }
 
   writesByOthers(client: string): number {
@@ -47,7 +48,10 @@ export class Store {
   async read(set: string): Promise<readonly string[] | undefined> {
     const client = new StoreClient(this.port);
     try {
-      return (await within(client.ask({ op: 'read', set, client: 'harness' }), 5000))?.values;
+      const answer = await within(client.ask({ op: 'read', set, client: 'harness' }), WAIT_MS);
+      // An unread set would look like the lost updates that the unfenced set must show.
+      if (answer === undefined) throw new Error(`the store did not return the ${set} set within ${WAIT_MS / 1000} s`);
+      return answer.values;
     } finally {
       client.close();
     }

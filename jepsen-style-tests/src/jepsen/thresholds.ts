@@ -3,6 +3,9 @@ import type { Fault, FaultRecord } from '../nemesis/fault.ts';
 import type { ProcessWorkload } from '../workload/messages.ts';
 import type { JepsenOptions } from './options.ts';
 
+/** Unless `--faults` omits them, a run begins with these faults, and is conclusive only if they have worked. */
+export const ESSENTIAL_FAULTS: readonly string[] = ['kill-leader', 'isolate-leader'];
+
 /** How many operations a ten-minute run must complete to be conclusive. The number scales with the run's length. */
 const OPERATIONS_IN_600_S = 20_000;
 const EACH_FAULT_IN_600_S = 5;
@@ -53,7 +56,9 @@ export function isEnough(
   if (operations < needed.operations) missing.push(`${operations} operations of at least ${needed.operations}`);
   for (const { kind } of faults) {
     const worked = records.filter((record) => record.kind === kind && record.worked).length;
-    if (worked < needed.eachFault) missing.push(`${kind} worked ${worked} times of at least ${needed.eachFault}`);
+    const least = Math.max(needed.eachFault, ESSENTIAL_FAULTS.includes(kind) ? 1 : 0);
+    if (worked < least)
+      missing.push(`${kind} worked ${worked === 1 ? 'once' : `${worked} times`} of at least ${least}`);
   }
   if (faults.length > 0 && !records.some(({ worked }) => worked)) missing.push('no fault worked at all');
   return { isEnough: missing.length === 0, missing };

@@ -60,16 +60,26 @@ export function chooseFaults(names: readonly string[], isEmbedded = false, among
  * Yields an endless sequence of faults. Each round has every fault once, in random order. If the caller passes `false`
  * to `next()` because the fault had no effect, the fault is retried once, since a run has only a few rounds. Each fault
  * has its own random stream, so its choices do not depend on earlier faults.
+ *
+ * The first round begins with the kinds in `opening`, and repeats each of them until it has had an effect.
  */
 export function* scheduleOf(
   faults: readonly Fault[],
   seed: number,
   track: string,
+  opening: readonly string[] = [],
 ): Generator<{ readonly fault: Fault; readonly random: Random }, void, boolean | undefined> {
   if (faults.length === 0) return;
+  for (const fault of faults.filter(({ kind }) => opening.includes(kind))) {
+    for (let attempt = 0; ; attempt++) {
+      const worked = yield { fault, random: Random.split(seed, `${fault.kind} opening ${attempt}`) };
+      if (worked !== false) break;
+    }
+  }
   const order = Random.split(seed, `schedule ${track}`);
   for (let round = 0; ; round++) {
     for (const fault of order.shuffle(faults)) {
+      if (round === 0 && opening.includes(fault.kind)) continue;
       const worked = yield { fault, random: Random.split(seed, `${fault.kind} ${round}`) };
       if (worked === false) yield { fault, random: Random.split(seed, `${fault.kind} ${round} again`) };
     }
@@ -79,6 +89,8 @@ export function* scheduleOf(
 export interface NemesisOptions {
   readonly context: FaultContext;
   readonly faults: readonly Fault[];
+  /** The kinds among `faults` that must work before any other of their track is injected. */
+  readonly opening?: readonly string[];
   readonly seed: number;
   readonly onFault: (record: FaultRecord) => void;
   /** Delays the next fault. */
@@ -116,7 +128,7 @@ async function runTrack(options: NemesisOptions, track: 'server' | 'client', fau
   const { context, seed, onFault, onBegin, onOver, onTrouble } = options;
   const { cluster, signal } = context;
   const pauses = Random.split(seed, `pauses ${track}`);
-  const schedule = scheduleOf(faults, seed, track);
+  const schedule = scheduleOf(faults, seed, track, options.opening);
   let worked = false;
   for (let step = schedule.next(); step.done !== true; step = schedule.next(worked)) {
     const { fault, random } = step.value;
@@ -159,8 +171,7 @@ async function runTrack(options: NemesisOptions, track: 'server' | 'client', fau
     }
     if (options.recover !== undefined) await options.recover(fault);
     else if (!(await cluster.waitForHealth(20_000)) && !signal.aborted) {
-      const roles = cluster.names.map((name) => `${name} ${cluster.status(name)?.role ?? 'silent'}`).join(', ');
-      onTrouble(`20 s after ${fault.kind} the cluster was not whole again: ${roles}`);
+      onTrouble(`20 s after ${fault.kind} the cluster was not whole again: ${cluster.describeRoles()}`);
     }
     onOver({ track, target, startNs, endNs: monotonicNs() });
   }
