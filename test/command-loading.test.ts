@@ -62,9 +62,15 @@ test.each([
 });
 
 test("each import() in the application's thread first checks that lockd's files were not replaced", () => {
-  const inApplication = /^packages\/lockd\/src\/embed\/(?!worker-thread|thread-bridge\/(?:server-worker|worker-main))/;
+  const inApplication =
+    /^packages\/lockd\/src\/embed\/(?!worker-thread|thread-bridge\/(?:server-worker|worker-main|open-instance))/;
   const unchecked = /(?<!loadChunk\(\s*'[\w-]+',\s*\(\) =>\s*)\bimport\('/;
   expect([...texts].flatMap(([path, text]) => (inApplication.test(path) && unchecked.test(text) ? path : []))).toEqual(
     [],
   );
+});
+
+test('the worker has one dynamic import, because each splits its bundle into more files', () => {
+  const text = texts.get('packages/lockd/src/embed/thread-bridge/worker-main.ts');
+  expect(text?.match(/(?<=\bimport\(')[^']+/g)).toEqual(['./open-instance.ts']);
 });

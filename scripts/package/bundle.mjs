@@ -70,7 +70,7 @@ export async function bundle(description, folder, buildId, { hasMaps = false } =
         entryPoints: { [`${name}-${buildId}`]: file },
         chunkNames: `${name}-[hash]-${buildId}`,
         plugins: [
-          importedBuiltins(/^node:(child_process|console|crypto|dns|fs|http|net|v8|zlib)$/),
+          importedBuiltins(/^node:(child_process|console|crypto|dns|fs|http|net|url|v8|zlib)$/),
           ...forNode.plugins,
         ],
       }),

@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { WarningCode } from '@lockd/client/protocol';
 import { assertNever, invariant } from '@lockd/raft';
+import { LockNode } from '../../node/lock-node.ts';
 import { heartbeatFile, type Silence, startHeartbeat } from '../../storage/heartbeat.ts';
 import { createCrashProbe, lifeSystem, warningOnce } from '../../storage/life.ts';
 import { NodeStartError, withCauses } from '../../storage/node-error.ts';
@@ -45,31 +46,10 @@ function discover(): Promise<Discovered> {
   });
 }
 
-/**
- * Starts the server. Imports only the modules that it needs, because they add to the startup time of a short script.
- */
 async function open(server: ServerDescription): Promise<Server> {
-  if (server.type === 'instance' && server.pod !== undefined) {
-    const { startPodServer } = await import('../worker-thread/pod/pod-server.ts');
-    return startPodServer(server.configuration, server.pod, log, warn);
-  }
-  if (server.type === 'instance' && server.configuration.listId !== undefined) {
-    const { startListServer } = await import('../worker-thread/list/list-server.ts');
-    return startListServer(server.configuration, server.configuration.listId, log, warn);
-  }
-  if (server.type === 'instance') {
-    const { Controller } = await import('../worker-thread/member/controller.ts');
-    const { startInstanceServer } = await import('../worker-thread/member/instance-server.ts');
-    // A fixed list needs no answer from the application's thread, which may be too busy for the startup probe.
-    const { fixedPeers } = server.configuration;
-    return startInstanceServer(
-      server.configuration,
-      (environment) => Controller.open({ ...environment, discover: async () => fixedPeers ?? discover() }),
-      log,
-      warn,
-    );
-  }
-  const { LockNode } = await import('../../node/lock-node.ts');
+  // A short script needs no instance. Keep this the only `import()`: each one splits the bundle into more files, and
+  // every file slows the start.
+  if (server.type === 'instance') return (await import('./open-instance.ts')).openInstance(server, discover, log, warn);
   const onFatal = (reason: string): void => post({ type: 'fatal', reason });
   const { configuration, mode } = server;
   const endHeartbeat = mode.heartbeatAfter && (await guardDirectory(configuration.dataDir, mode.heartbeatAfter));
