@@ -425,10 +425,11 @@ describe('an instance whose thread is blocked by a large lock table', () => {
 
   test.each([
     ['bootstrap', 'It may still create the cluster'],
-    ['start', 'It has created cluster old, so do not run the command again'],
+    ['start', 'It has created cluster old. Check that instance'],
   ])('fails the command after two minutes in the %s, with what is known of the cluster', async (step, text) => {
     const { outcome } = await init(blockedIn(step, 200_000), RESTORE, 122_000, { backup });
     expect(outcome).toMatchObject(failure('failed', text));
+    expect(outcome).toMatchObject(failure('failed', 'gone for good, run the command again with --force'));
   });
 
   test('is not assumed without a log or a backup', async () => {
@@ -440,5 +441,21 @@ describe('an instance whose thread is blocked by a large lock table', () => {
     const world = new World(survivor('a'));
     const { outcome } = await duringPause(world, REPLACE, () => world.sockets.get(clientOf('a'))?.removeAllListeners());
     expect([outcome, quarantines(world)]).toMatchObject([{ leader: 'a:7101' }, ['a', 'a']]);
+  });
+
+  test('does not cost the best log, whose connection has gone silent meanwhile', async () => {
+    const world = new World(survivor('a'), survivor('b'));
+    world.summaries.set(clientOf('a'), { index: 100 }).set(clientOf('b'), { index: 900 });
+    world.onRequest = (op) => void (op === 'quarantine' && world.blockedUntilMs.set(clientOf('a'), 6000));
+    world.clock.after(1000, () => world.sockets.get(clientOf('b'))?.removeAllListeners());
+    expect((await init(world, REPLACE, 70_000)).outcome).toMatchObject({ leader: 'b:7101' });
+  });
+
+  test('is not assumed while the operator is asked', async () => {
+    const world = new World(survivor('a'), survivor('b'));
+    world.clock.after(1000, () => world.sockets.get(clientOf('b'))?.removeAllListeners());
+    const confirm = () => new Promise<boolean>((resolve) => world.clock.after(30_000, () => resolve(true)));
+    const { outcome } = await init(world, { replaces: OLD.id }, 31_000, { confirm });
+    expect(outcome).toMatchObject(failure('failed', 'b:7101 stopped responding'));
   });
 });
