@@ -27,7 +27,7 @@ export class CriticalSections {
   #closers: { readonly locks: Set<HeldLock>; readonly done: Deferred<void> } | undefined;
 
   constructor(holding: HoldingContext, host: RequestHost, awaitsRelease: boolean, onEnd: () => void) {
-    this.jobs = new Jobs(holding, new JobResults(host.timers.warningClock), () => this.size);
+    this.jobs = new Jobs(holding, new JobResults(host.timers.warningClock), this);
     this.#holding = holding;
     this.#host = host;
     this.#awaitsRelease = awaitsRelease;

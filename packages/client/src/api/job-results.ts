@@ -43,14 +43,14 @@ export class JobResults {
     const effect = 'It may be incomplete, so it is not recorded, and may run again';
     const message =
       cause.reason === 'client-closed'
-        ? `${label} has returned after close() had interrupted it, or the work around it. ${effect}. Make it safe to repeat, or give close() a \`drain\`, keep each item shorter than both that and half of \`releaseTimeout\`, and leave \`trackHolding\` on`
+        ? `${label} has returned after close() had interrupted it, or the work around it. ${effect}. Make it safe to repeat. Or check the outer \`signal\` before each item, give close() a \`drain\`, keep each item shorter than both that and half of \`releaseTimeout\`, and leave \`trackHolding\` on`
         : `${label} has returned after the work around it was interrupted, because ${cause.message}. ${effect}. Make it safe to repeat`;
     this.#warn('LOCKD_RESULT_UNRECORDED', message, cause.reason, label);
   }
 
-  /** Reports a `cronJob` that `close()` has ended early, unless `close()` had already given up on it. */
+  /** Reports a `cronJob` that this client's `close()` has ended early, unless it had already given up on that job. */
   interruptedCronJob(lock: HeldLock, run: JobRun): void {
-    if (this.#isForced || this.#stage === 'closed') return;
+    if (this.#isForced || this.#stage !== 'closing') return;
     const label = labelOf(lock, run);
     this.#warn('LOCKD_WORK_UNFINISHED', `close() has interrupted ${label}. ${CRON_JOB_CURE}`, 'cronJob', label);
   }

@@ -10,6 +10,14 @@ import { checkResult, startWork } from './unawaited-work.ts';
 
 const MIN_PRUNE_SIZE = 8;
 
+/** The callbacks that run under one client's locks. */
+interface Sections {
+  readonly size: number;
+  readonly isInside: boolean;
+}
+
+type Acquire<Other> = (signal: AbortSignal | undefined, isAdmitted?: true) => Promise<HeldLock | Other>;
+
 /** A running callback of `once` or `cronJob`. */
 interface Job {
   readonly call: JobRun['call'];
@@ -67,7 +75,7 @@ export class Jobs {
   readonly results: JobResults;
   readonly late: LateJobs = new LateJobs();
   readonly #holding: HoldingContext;
-  readonly #sectionCount: () => number;
+  readonly #sections: Sections;
   /** The single group of all jobs, if async context tracking is unavailable. Otherwise undefined. */
   readonly #sharedGroup: JobGroup | undefined;
   readonly #drainingGroups = new Set<JobGroup>();
@@ -80,8 +88,8 @@ export class Jobs {
    */
   readonly #interruptedHolds = new Set<Hold>();
 
-  constructor(holding: HoldingContext, results: JobResults, sectionCount: () => number) {
-    this.#sectionCount = sectionCount;
+  constructor(holding: HoldingContext, results: JobResults, sections: Sections) {
+    this.#sections = sections;
     this.results = results;
     this.#holding = holding;
     this.#sharedGroup = holding.isKnown ? undefined : new JobGroup();
@@ -95,31 +103,40 @@ export class Jobs {
   /**
    * Acquires a job's lock by calling `acquire` with a signal that cancels the wait. If the job starts inside an
    * election leader's callback while `close()` drains, rejects with LOCKD_CLOSED once the leader's signal aborts. A job
-   * that the overtime delays calls `acquire` again afterwards, with `isAdmitted`.
+   * that the overtime delays calls `acquire` afterwards, with `isAdmitted`.
    */
   async admit<Other>(
     enclosing: readonly HeldLock[],
     signal: AbortSignal | undefined,
-    acquire: (signal: AbortSignal | undefined, isAdmitted?: true) => Promise<HeldLock | Other>,
+    acquire: Acquire<Other>,
   ): Promise<HeldLock | Other> {
     let group = this.#refusingGroup(enclosing);
     if (group === undefined) {
+      // A grant would start the job's `minHold`. `acquire` refuses a job from outside.
+      if (this.late.delays(enclosing) && this.#sections.isInside) return await this.#admitLater(enclosing, signal, acquire);
       const groups = this.#groupsOf(enclosing);
       const lock = await (groups.length === 0 ? acquire(signal) : waitIn(groups, signal, acquire));
       group = this.#refusingGroup(enclosing);
       if (!(lock instanceof HeldLock) || (group === undefined && !this.late.delays(enclosing))) return lock;
       // A delayed job gives its lock up too, because a late job may need it, and its `lease` would run meanwhile.
       await HeldLock.dispose(lock);
-      if (group === undefined) {
-        await this.late.afterOvertime(signal);
-        if (holdsOf(enclosing).some((hold) => hold.isInterrupted)) throw HeldLock.holdOf(lock).closedLoss();
-        return await this.admit(enclosing, signal, (again) => acquire(again, true));
-      }
+      if (group === undefined) return await this.#admitLater(enclosing, signal, acquire);
     }
     // Reject only when the leader's signal aborts. An earlier rejection would end the leader's callback while its other
     // jobs still run.
     await group.delay?.promise;
     throw closedError('not-applied');
+  }
+
+  async #admitLater<Other>(
+    enclosing: readonly HeldLock[],
+    signal: AbortSignal | undefined,
+    acquire: Acquire<Other>,
+  ): Promise<HeldLock | Other> {
+    await this.late.afterOvertime(signal);
+    const interrupted = holdsOf(enclosing).find((hold) => hold.isInterrupted);
+    if (interrupted !== undefined) throw interrupted.closedLoss();
+    return await this.admit(enclosing, signal, (again) => acquire(again, true));
   }
 
   #refusingGroup(enclosing: readonly HeldLock[]): JobGroup | undefined {
@@ -183,7 +200,7 @@ export class Jobs {
 
   /** Without async context tracking, any other running callback may enclose a job, unless that job is a tick. */
   #mayBeNested({ call }: Job, outer: readonly Hold[]): boolean {
-    return this.#sharedGroup === undefined ? outer.length > 0 : call !== 'schedule' && this.#sectionCount() > 1;
+    return this.#sharedGroup === undefined ? outer.length > 0 : call !== 'schedule' && this.#sections.size > 1;
   }
 
   #interruption(job: Job, own: Hold, outer: readonly Hold[]): LockLost | undefined {

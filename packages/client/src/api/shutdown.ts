@@ -72,6 +72,16 @@ export class Shutdown {
     return this.#stage !== 'open';
   }
 
+  /** Whether the `drain` time has ended, but the signals have not aborted yet. */
+  get isInOvertime(): boolean {
+    return this.#stage === 'overtime';
+  }
+
+  /** Aborts the signals now, if only late jobs delay that. */
+  endOvertime(): void {
+    if (this.isInOvertime) this.#stop(this.#core.timers.now());
+  }
+
   /**
    * Throws LOCKD_CLOSED if the client is closing and the current call does not come from a callback that is running
    * under a lock.
@@ -138,7 +148,7 @@ export class Shutdown {
   }
 
   #endDrain(drainMs: number, now: Instant): void {
-    const stop = (): void => this.#stop(this.#core.timers.now());
+    const stop = (): void => this.endOvertime();
     if (this.#isForced || !this.#sections.jobs.late.beginOvertime(stop)) {
       this.#stop(now);
       return;

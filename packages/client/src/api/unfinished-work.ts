@@ -42,11 +42,13 @@ export function unfinishedWork(core: ClientCore, sections: CriticalSections, wai
   ].join('');
   if (running.length + unreleased.length + stopped.length === 0) return { message, cure: undefined };
 
+  const overtimeMs = Math.round(core.releaseTimeoutMs - waitedMs);
   const cures = [
     stopped.length > 0 && 'The tick counts as crashed, and fails after a second crash',
     isSilent && 'Stop instances one at a time, and keep the network up until close() has resolved',
     running.length > 0 &&
-      "Stop the work when its lock's `signal` aborts, in a loop by checking it before each item, or give close() a longer `drain`",
+      "Stop the work when its lock's `signal` aborts, in a loop by checking it before each item, or give close() a longer `drain`. For a slow cleanup, raise `releaseTimeout`",
+    overtimeMs > 0 && `A batch has used ${overtimeMs} ms of \`releaseTimeout\` to finish its running items`,
     sections.running.some((lock) => sections.jobs.isCronJob(lock)) && CRON_JOB_CURE,
     unreleased.length > 0 && 'Release a lock from `acquire` or `tryLock` before close(), or when its `signal` aborts',
   ];

@@ -99,6 +99,23 @@ describe('close({ drain })', () => {
     expect((await close()).slice(-2)).toEqual(['1.6 mail recorded', '1.6 closed']);
   });
 
+  test('does not block the job of a request with its own `minHold`', async () => {
+    const { job, beside, close } = await batchOf(900);
+    beside(() => job('mail', () => {}, { minHold: '1m' }));
+    expect((await close()).slice(-2)).toEqual(['1.4 mail recorded', '1.4 closed']);
+  });
+
+  test('takes the lock from a job that gets it after the drain, so that the running item can have it', async () => {
+    const scene = await batchOf(900, {}, (): Promise<void> => scene.job('receipt', () => {}));
+    const { cluster, client, a } = scene;
+    void a.withLock('receipt', () => cluster.sleep(1100));
+    const other = vi.fn<() => void>();
+    void client.withLock('request', () => cluster.sleep(100).then(() => client.once('receipt', { key: 'x' }, other)));
+    void cluster.sleep(1300).then(() => other.mockClear());
+    expect(await scene.close()).toEqual(['1.4 receipt recorded', '1.4 abort', '1.4 item 0 recorded', '1.4 closed']);
+    expect(other).toHaveBeenCalledOnce();
+  });
+
   test('rejects a waiting item only after the abort, and without waiting for its own `minHold`', async () => {
     const { job, beside, close } = await batchOf(900);
     const body = vi.fn<() => void>();
@@ -119,6 +136,26 @@ describe('close({ drain })', () => {
     const { cluster, job, close } = await batchOf(900);
     void cluster.sleep(1100).then(() => job('mail', () => {}));
     expect((await close())[0]).toBe('1.1 mail LOCKD_CLOSED');
+  });
+});
+
+describe('a tick whose item runs on after the drain', () => {
+  test.each([
+    ['throws', {}, () => Promise.reject(new Error('the pool has ended'))],
+    ['reaches its `maxHold`', { maxHold: 1700 }, never],
+  ])('is handed over if it %s meanwhile', async (_, options, fault) => {
+    const { cluster, a, b, schedule, starts, errors } = await setUp();
+    const batch = async ({ signal }: HeldLock) => {
+      signal.throwIfAborted();
+      await cluster.sleep(1000);
+      await Promise.race([a.once('item', { key: 'k' }, () => cluster.sleep(900)), cluster.sleep(700).then(fault)]);
+    };
+    schedule(a, DAILY, batch, options);
+    await cluster.advance('2.5s');
+    schedule(b, DAILY);
+    await cluster.advanceUntil(a.close({ drain: '1s' }));
+    await cluster.advance('1s');
+    expect([starts, errors]).toEqual([['01T03:00', '01T03:00'], []]);
   });
 });
 

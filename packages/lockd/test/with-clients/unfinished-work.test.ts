@@ -45,6 +45,15 @@ test.each<[string, Start, string]>([
   expect(warnings[0]).toContain(cure);
 });
 
+test('close() names the batch that has shortened the time for a cleanup', async () => {
+  const warnings = await warningsOf((client, cluster) => {
+    const item = () => client.once('item', KEY, () => cluster.sleep(900));
+    void client.withLock('batch', ({ signal }) => cluster.sleep(3200).then(() => signal.aborted || item())).catch(ignore);
+    return client.withLock('a', (lock) => obey(lock).then(() => cluster.sleep(1900)));
+  });
+  expect(warnings).toEqual(like(/"a" did not finish within 1400 ms.*raise `releaseTimeout`.*batch has used 600 ms/));
+});
+
 test('`onReleaseError` replaces that warning', async () => {
   const onReleaseError = vi.fn<() => void>();
   expect(await warningsOf((client) => client.withLock('a', never), { connect: { onReleaseError } })).toEqual([]);
@@ -68,7 +77,7 @@ test.each<[string, Start]>([
 test.each([true, false])('close() reports a nested job that has returned (trackHolding: %s)', async (trackHolding) => {
   const start: Start = (client) => client.schedule('a', DAILY, () => client.once('item', KEY, obey));
   expect(await warningsOf(start, { connect: { trackHolding } })).toEqual(
-    like(/^LOCKD_RESULT_UNRECORDED `once` "item" \(k\) has returned after close\(\).*half of `releaseTimeout`/),
+    like(/^LOCKD_RESULT_UNRECORDED `once` "item" \(k\) has returned after close\(\).*before each item.*half of `releaseTimeout`/),
   );
 });
 
@@ -112,6 +121,14 @@ test.each<[string, Start, Settings?]>([
   [
     'a cronJob that fails in the drain',
     (client, cluster) => client.cronJob('a', KEY, () => cluster.sleep('3s').then(() => JSON.parse(''))),
+  ],
+  [
+    'a cronJob that has failed with LOCKD_CLOSED before it',
+    async (client) => {
+      const stopped = client.schedule('b', '@yearly', ignore);
+      await stopped.stop();
+      await client.cronJob('a', KEY, () => stopped.runNow());
+    },
   ],
   ['a release without a quorum', (client) => client.withLock('a', obey), { losesQuorum: true }],
   ['a lock from acquire, without a drain', (client) => client.acquire('a'), { close: { drain: 0 } }],

@@ -58,7 +58,8 @@ async function callFunction(schedule: Schedule, lock: HeldLock, run: Run): Promi
   if (maxHoldMs !== undefined)
     alarmIn(maxHoldMs, () => {
       alarmIn(core.releaseTimeoutMs, abandoned.resolve);
-      // A run that was interrupted earlier stays interrupted.
+      // A run that was interrupted earlier, or has outlasted a drain, counts as interrupted.
+      shutdown.endOvertime();
       if (hold.signal.aborted) return;
       run.onLimit?.();
       hold.overrun();
@@ -83,7 +84,9 @@ async function callFunction(schedule: Schedule, lock: HeldLock, run: Run): Promi
     error = thrown;
     hold.hasFailedBody = true;
     // `lock.signal` would count as a read by the application, and interrupt the jobs that still run inside the tick.
-    outcome = hold.signal.aborted || (shutdown.hasBegun && isOfClose(thrown)) ? 'interrupted' : 'failed';
+    // The overtime only postpones the abort, and must not turn a handover into a failure.
+    const isStopped = hold.signal.aborted || shutdown.isInOvertime;
+    outcome = isStopped || (shutdown.hasBegun && isOfClose(thrown)) ? 'interrupted' : 'failed';
   }
   hasEnded = true;
   cancelAlarm?.();
