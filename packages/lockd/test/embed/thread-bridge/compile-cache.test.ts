@@ -60,8 +60,11 @@ describe.skipIf(!canRun)('the compile cache', () => {
     const options = { peers: 'this-machine', dataDir: temporaryDirectory(), port: await neighbouringPorts(1) };
     const program = `const locks = await (await import(${JSON.stringify(PACKAGE)})).embed(${JSON.stringify(options)});
       await locks.acquire('job');
-      const files = (await import('node:fs')).readdirSync(${JSON.stringify(TMPDIR)}, { recursive: true });
-      console.log(files.length > 5, (await import('node:module')).getCompileCacheDir?.());
+      const { readdirSync, statSync } = await import('node:fs');
+      const folder = process.env.TMPDIR;
+      const sizes = readdirSync(folder, { recursive: true }).map((name) => statSync(folder + '/' + name).size);
+      // Only the code of the node is this large.
+      console.log(sizes.some((size) => size > 200_000), (await import('node:module')).getCompileCacheDir?.());
       await locks.close({ force: true });`;
     const args = ['--no-warnings', '--input-type=module', '-e', program];
     expect(
