@@ -63,7 +63,9 @@ export function describeStatus(status: ClusterStatus, usesPeers = false): string
   ]);
   const clusters = clustersIn(status);
   const reachable = status.nodes.filter((node) => node.reachable).length;
-  const settingsToCheck = usesPeers ? '--peers and --port' : '--endpoints, and the auth token in LOCKD_CREDENTIALS';
+  const settingsToCheck = usesPeers
+    ? '--peers and --port'
+    : '--endpoints or LOCKD_ENDPOINTS, and LOCKD_SECRET or the auth token in LOCKD_CREDENTIALS';
   const advice = status.nodes.some(({ errorCode }) => errorCode === 'LOCKD_UNAUTHORIZED')
     ? 'Authentication has failed'
     : `Check ${settingsToCheck}`;
