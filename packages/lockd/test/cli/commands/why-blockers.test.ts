@@ -15,7 +15,9 @@ async function setUp(options: TestConnectOptions = {}) {
     vi.restoreAllMocks();
     await cluster.close();
   });
-  const connect = (app: string): Promise<LockClient> => cluster.connect({ ...options, metadata: { app } });
+  // The cluster closes under functions that never end.
+  const connect = (app: string): Promise<LockClient> =>
+    cluster.connect({ ...options, metadata: { app }, onReleaseError: () => {} });
   const [one, two, operator] = [await connect('one'), await connect('two'), await connect('operator')];
   vi.spyOn(connection, 'withClient').mockImplementation((_settings, use) => use(operator));
   return {
