@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { PLANTED_BUGS } from '../../src/sim/planted/bugs.ts';
 import { SEEDS_ON } from '../../src/sim/planted/table.ts';
+import { DECIDED } from '../../src/sim/world/verdicts.ts';
 import { simulate } from '../support/sim-cli.ts';
 
 describe('a bug planted in the shipped code', () => {
@@ -14,6 +15,7 @@ describe('a bug planted in the shipped code', () => {
       const next = [`${seed + 1}..${seed + SEEDS_ON}`, '--jobs', '1', '--shrink-seconds', '0'];
       const { code, output } = first.code === 0 ? await simulate(...planted, '--seeds', ...next) : first;
       expect(output).toContain(`\nFAIL ${promise}`);
+      expect(output).not.toContain(`\nFAIL ${DECIDED}`);
       expect(output).toMatch(
         new RegExp(
           `^ {2}replay: npm run sim -- --seed \\d+ --world \\w+( --fault '[^']+')*( --until \\d+)? --planted ${name} --trace`,
