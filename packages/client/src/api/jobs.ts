@@ -113,7 +113,8 @@ export class Jobs {
     let group = this.#refusingGroup(enclosing);
     if (group === undefined) {
       // A grant would start the job's `minHold`. `acquire` refuses a job from outside.
-      if (this.late.delays(enclosing) && this.#sections.isInside) return await this.#admitLater(enclosing, signal, acquire);
+      if (this.late.delays(enclosing) && this.#sections.isInside)
+        return await this.#admitLater(enclosing, signal, acquire);
       const groups = this.#groupsOf(enclosing);
       const lock = await (groups.length === 0 ? acquire(signal) : waitIn(groups, signal, acquire));
       group = this.#refusingGroup(enclosing);

@@ -48,7 +48,9 @@ test.each<[string, Start, string]>([
 test('close() names the batch that has shortened the time for a cleanup', async () => {
   const warnings = await warningsOf((client, cluster) => {
     const item = () => client.once('item', KEY, () => cluster.sleep(900));
-    void client.withLock('batch', ({ signal }) => cluster.sleep(3200).then(() => signal.aborted || item())).catch(ignore);
+    void client
+      .withLock('batch', ({ signal }) => cluster.sleep(3200).then(() => signal.aborted || item()))
+      .catch(ignore);
     return client.withLock('a', (lock) => obey(lock).then(() => cluster.sleep(1900)));
   });
   expect(warnings).toEqual(like(/"a" did not finish within 1400 ms.*raise `releaseTimeout`.*batch has used 600 ms/));
@@ -77,7 +79,9 @@ test.each<[string, Start]>([
 test.each([true, false])('close() reports a nested job that has returned (trackHolding: %s)', async (trackHolding) => {
   const start: Start = (client) => client.schedule('a', DAILY, () => client.once('item', KEY, obey));
   expect(await warningsOf(start, { connect: { trackHolding } })).toEqual(
-    like(/^LOCKD_RESULT_UNRECORDED `once` "item" \(k\) has returned after close\(\).*before each item.*half of `releaseTimeout`/),
+    like(
+      /^LOCKD_RESULT_UNRECORDED `once` "item" \(k\) has returned after close\(\).*before each item.*half of `releaseTimeout`/,
+    ),
   );
 });
 
