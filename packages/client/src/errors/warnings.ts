@@ -6,7 +6,8 @@ const MAX_ITEMS_SHOWN = 10;
 
 /** Lists the first items, and counts the others. */
 export function shortList(items: readonly string[]): string {
-  const others = items.length > MAX_ITEMS_SHOWN ? ` and ${items.length - MAX_ITEMS_SHOWN} others` : '';
+  const count = items.length - MAX_ITEMS_SHOWN;
+  const others = count > 0 ? ` and ${count} ${count === 1 ? 'other' : 'others'}` : '';
   return `${items.slice(0, MAX_ITEMS_SHOWN).join(', ')}${others}`;
 }
 
