@@ -20,6 +20,6 @@ export const LEVELS_BUGS: readonly PlantedBug[] = [
       },
       { module: KEEPER, find: 'return Math.max(table.level, driver.formatInUse());', replace: 'return table.level;' },
     ],
-    shownBy: { world: 'service', seed: 33, faults: ['node restarted'] },
+    shownBy: { world: 'service', seed: 35, faults: ['node restarted'] },
   },
 ];

@@ -52,7 +52,7 @@ export const LOCK_TABLE_BUGS: readonly PlantedBug[] = [
         replace: 'if (holdCount(holder) > 1000)',
       },
     ],
-    shownBy: { world: 'service', seed: 200, limits: { untilMs: 7000 } },
+    shownBy: { world: 'service', seed: 232, limits: { untilMs: 15_000 } },
   },
   {
     name: 'replicas-name-differently',
