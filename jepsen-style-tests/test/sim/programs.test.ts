@@ -154,6 +154,12 @@ describe('jobs and drains', () => {
   );
 });
 
+test('a deadlock is real if one of its waits is that of a leader that has become a candidate again', async () => {
+  const elect = { call: 'elect', name: 'b', workMs: 100 };
+  const thief = withLock('b', 0, { steal: true }, withLock('a', 0));
+  await expect(runProgram(program(0, [0, withLock('a', 0, {}, elect)], [50, thief]))).resolves.toBeUndefined();
+});
+
 describe('a batch that outlasts the drain', () => {
   const batch = program(0, [0, { call: 'batch', name: 'a', outer: 'schedule', drain: 1000, itemMs: 220, workers: 2 }]);
 

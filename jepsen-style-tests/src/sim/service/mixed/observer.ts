@@ -196,6 +196,10 @@ export class Observer implements Witness {
       throw new Violation('a drain stops a batch between two items', `${describe(request)} took only ${tookMs} ms`);
   }
 
+  campaigning(request: Request, isCandidate: boolean): void {
+    this.#requests.set(request, isCandidate ? Number.POSITIVE_INFINITY : this.#parts.nowMs());
+  }
+
   following(grant: Grant, signal: AbortSignal): void {
     const { actor, isTerm, enclosing } = grant.request;
     const seen = this.#seen.get(grant) as Seen;

@@ -96,6 +96,7 @@ export async function underLock<Options extends RequestOptions, Result>(
   };
   let isAnswered = false;
   let isSettled = false;
+  let hasLostTerm = false;
   const answer = (error?: unknown): void => {
     if (isAnswered) return;
     isAnswered = true;
@@ -138,6 +139,8 @@ export async function underLock<Options extends RequestOptions, Result>(
     try {
       await (wanted.around?.(grant, run) ?? run(scope.jobs));
     } finally {
+      hasLostTerm = request.isTerm && lock?.state === 'lost';
+      if (hasLostTerm) stage.witness.campaigning?.(request, true);
       try {
         stage.witness.left(grant);
       } catch (violation) {
@@ -157,6 +160,7 @@ export async function underLock<Options extends RequestOptions, Result>(
     throw error;
   } finally {
     isSettled = true;
+    if (hasLostTerm) stage.witness.campaigning?.(request, false);
   }
 }
 

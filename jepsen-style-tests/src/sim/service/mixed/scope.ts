@@ -77,6 +77,8 @@ export interface Witness {
   upgraded?(grant: Grant, formerToken: number): void;
   /** Called when the steps under a lock have ended, just before the lock is released. */
   left(grant: Grant): void;
+  /** Called when a leader that has lost its term becomes a candidate again, and when its call settles. */
+  campaigning?(request: Request, isCandidate: boolean): void;
   /** Called when the program reads the lock's abort signal. */
   following?(grant: Grant, signal: AbortSignal): void;
   closing?(actor: Actor, drainMs: number, isForced: boolean): void;
