@@ -34,6 +34,7 @@ export class ListedFleet extends Fleet {
   /** The disks that were taken out of their machines. */
   #removed: { readonly machine: Machine; readonly volume: Volume }[] = [];
   readonly #usesNames: boolean;
+  #hasNewList = false;
   #count = 0;
 
   constructor(seed: number, parts: RunParts) {
@@ -121,6 +122,7 @@ export class ListedFleet extends Fleet {
     this.unlisted = this.chance.oneIn(2) ? old : undefined;
     // A cluster yields only to its own family and its present list, so older disks must stay away from now on.
     this.#removed = [];
+    this.#hasNewList = true;
     for (const machine of [fresh, this.unlisted]) if (machine !== undefined) this.boot(machine);
   }
 
@@ -163,7 +165,7 @@ export class ListedFleet extends Fleet {
     this.bootAll();
     if (new Set(this.pods.map(({ controller }) => controller?.report().list?.id)).size > 1) await this.restartAll();
     const isReady = (): boolean => this.pods.every((pod) => pod.isReadyIn(this.clusterId));
-    for (let attempt = 0; attempt < 3 && !(await this.within(60_000, isReady)); attempt++) {
+    for (let attempt = 0; attempt < 3 && !(await this.within(60_000, isReady)); ) {
       const hasData = this.pods.some(
         ({ controller }) => (controller?.report().cluster ?? controller?.report().lastFound) !== undefined,
       );
@@ -171,7 +173,21 @@ export class ListedFleet extends Fleet {
       await operator.followAdvice(this.listed.map(({ volume }) => volume));
       await operator.finish();
       context.judge.confirmedUs = undefined;
+      if (!this.#deleteStaleDirectory()) attempt++;
     }
+  }
+
+  /** Follows that advice of `lockd init` only for an old disk that had returned before the list changed. */
+  #deleteStaleDirectory(): boolean {
+    const stale = this.operator.staleDirectory;
+    const machine = this.listed.find(
+      ({ host, volume }) => host === stale?.host && volume.record?.cluster.id === stale.clusterId,
+    );
+    if (!this.#hasNewList || machine === undefined || stale?.clusterId === this.clusterId) return false;
+    this.swapDisk(machine);
+    this.#removed = [];
+    this.boot(machine);
+    return true;
   }
 
   #newMachine(): Machine {

@@ -36,6 +36,14 @@ export class Operator {
     return this.#last !== undefined && this.#last.outcome === undefined;
   }
 
+  /** The machine whose data directory the last command has advised to delete, and the cluster in that directory. */
+  get staleDirectory(): { readonly host: string; readonly clusterId: string } | undefined {
+    const outcome = this.#last?.outcome;
+    const message = outcome instanceof InitError ? outcome.message : '';
+    const [, host, clusterId] = /^([^:]+):\d+ belongs to cluster ([\w-]+),.* stale data directory/.exec(message) ?? [];
+    return host === undefined || clusterId === undefined ? undefined : { host, clusterId };
+  }
+
   /**
    * Starts `lockd init` on the machine of `pod`, with a current list of the instances. Without `pod`, it runs on a
    * machine of its own, whose DNS answers may be stale, but are never partial.
