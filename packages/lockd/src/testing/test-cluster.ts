@@ -381,7 +381,9 @@ export class TestCluster {
   }
 
   #connectRival(): Promise<LockClient> {
-    this.#rival ??= this.connect({ metadata: { client: 'lockd/testing' }, trackHolding: false });
+    // Its holds are no work of the application, so `close()` must not warn of them.
+    const onReleaseError = (): void => {};
+    this.#rival ??= this.connect({ metadata: { client: 'lockd/testing' }, trackHolding: false, onReleaseError });
     return this.advanceUntil(this.#rival);
   }
 

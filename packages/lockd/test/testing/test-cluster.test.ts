@@ -136,6 +136,14 @@ describe('application code on a test cluster', () => {
     expect(isGranted).toHaveBeenCalledOnce();
   });
 
+  test('a test cluster closes without a warning while delayGrant() holds a lock', async () => {
+    const cluster = await start();
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    await cluster.delayGrant('invoice:7', '1m');
+    await cluster.close();
+    expect(warn).not.toHaveBeenCalled();
+  });
+
   test('a client of a test cluster loses its lock when the quorum is lost, and can acquire again after restartNodes() (guarantee 8)', async () => {
     const cluster = await start();
     const client = await cluster.connect({ sessionTtl: '10s' });
