@@ -47,10 +47,11 @@ test.each<[string, Start, string]>([
 
 test('close() names the batch that has shortened the time for a cleanup', async () => {
   const warnings = await warningsOf((client, cluster) => {
-    const item = () => client.once('item', KEY, () => cluster.sleep(900));
-    void client
-      .withLock('batch', ({ signal }) => cluster.sleep(3200).then(() => signal.aborted || item()))
-      .catch(ignore);
+    const batch = async ({ signal }: HeldLock) => {
+      await cluster.sleep(3200);
+      if (!signal.aborted) await client.once('item', KEY, () => cluster.sleep(900));
+    };
+    void client.withLock('batch', batch);
     return client.withLock('a', (lock) => obey(lock).then(() => cluster.sleep(1900)));
   });
   expect(warnings).toEqual(like(/"a" did not finish within 1400 ms.*raise `releaseTimeout`.*batch has used 600 ms/));
