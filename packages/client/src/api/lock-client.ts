@@ -1,6 +1,6 @@
 import type { ClientCore } from '../core/client-core.ts';
 import { rejection, settledAs } from '../errors/deferred.ts';
-import { finalError, invalid, LockdError } from '../errors/errors.ts';
+import { finalError, invalid } from '../errors/errors.ts';
 import {
   byState,
   DEFAULT_SESSION_TTL_MS,
@@ -18,10 +18,11 @@ import type { ClientEvents } from '../session/events.ts';
 import type { Acquiring, ClientParts } from './acquiring.ts';
 import type { CriticalSections } from './critical-sections.ts';
 import { Election } from './election.ts';
-import { HeldLock, type LockBody } from './held-lock.ts';
+import type { HeldLock, LockBody } from './held-lock.ts';
 import { KeyedLocks } from './keyed-locks.ts';
 import { Latch } from './latch.ts';
 import type { Names } from './names.ts';
+import { type OnceResult, runOnce } from './once.ts';
 import {
   auditMetadataOf,
   boundsOf,
@@ -34,10 +35,10 @@ import {
 import { checkDuration, checkIsObject, checkName, checkSignal } from './options/checks.ts';
 import { type CronJobOptions, rememberedFor, warnOfKey } from './options/cron-job-options.ts';
 import { checkOptions } from './options/known-options.ts';
-import { type AcquireLockOptions, checkKeep, type OnceOptions } from './options/lock-options.ts';
+import { type AcquireLockOptions, checkJobKey, type OnceOptions } from './options/lock-options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { REDIS_PORT, RedisPort } from './redis-port.ts';
-import { JOB, LOCK, TRY, type TryResult } from './results.ts';
+import { LOCK, TRY, type TryResult } from './results.ts';
 import type {
   ForgetScheduleOptions,
   PauseScheduleOptions,
@@ -52,14 +53,6 @@ import type { CloseOptions } from './shutdown.ts';
 import { warnOfFunction } from './unawaited-work.ts';
 import { WatchIterator, type WatchOptions } from './watch.ts';
 import { WebLocks } from './web-locks.ts';
-
-/**
- * The result of `once` and `cronJob`. If `ran` is false, the job with this `key` had already run, unless `skipped` is
- * true. `skipped` means that the `skipIfRunning` option dropped this run.
- */
-export type OnceResult<Value> =
-  | { readonly ran: true; readonly value: Value }
-  | { readonly ran: false; readonly skipped?: true };
 
 /**
  * The default `lockDelay` of `revokePermit`: long enough for a holder with the default session TTL to detect the loss.
@@ -333,51 +326,7 @@ export class LockClient implements AsyncDisposable {
    * ```
    */
   async once<Value>(name: string, options: OnceOptions, body: LockBody<Value>): Promise<OnceResult<Value>> {
-    return await this.#once('once', name, options, body, false);
-  }
-
-  async #once<Value>(
-    call: 'once' | 'cronJob',
-    name: string,
-    options: OnceOptions,
-    body: LockBody<Value>,
-    skipIfRunning: boolean,
-  ): Promise<OnceResult<Value>> {
-    if (typeof options === 'function')
-      throw invalid(
-        'once(name, { key }, body) needs a `key` that identifies the job, such as an order number. To listen for an event, use on(event, listener)',
-      );
-    if (typeof body !== 'function') throw invalid('once(name, { key }, body) needs a function to run');
-    checkJobKey(call, options?.key);
-    if (options.mode === 'shared')
-      throw invalid(`${call}(name, { key }, body) is always exclusive: it takes no \`mode\``);
-    const key = checkName(options.key, '`key`');
-    warnOfKey(key, false);
-    const keepMs = checkKeep(options.keep);
-    const { jobs } = this.#sections;
-    const enclosing = jobs.enclosing();
-    const extra = { onceKey: key, ...(skipIfRunning && { skipIfRunning }) };
-    const lock = await jobs.admit(enclosing, checkSignal(options.signal), (signal, isAdmitted) =>
-      this.#acquiring.acquire(call, JOB, name, options, extra, { signal, isAdmitted }),
-    );
-    if (lock === undefined) return { ran: false };
-    if (lock === 'skipped') return { ran: false, skipped: true };
-    // Once the cluster has recorded the job as done, `once` resolves even if the lock is lost right afterwards.
-    const value = await this.#sections.within(lock, async () => {
-      const result = await jobs.run({ call, key }, enclosing, lock, body);
-      try {
-        await this.#core.calls.call('complete', [lock.handle, key, keepMs], { lockName: name });
-        jobs.results.recorded(lock);
-      } catch (error) {
-        // The job has run but was not recorded. If the lock is gone, throw a `LockLost`: a retryable error would make
-        // the caller run the job twice.
-        if (error instanceof LockdError && error.code === 'LOCKD_NOT_HELD') HeldLock.holdOf(lock).lose('unknown');
-        lock.assertHeld();
-        throw error;
-      }
-      return result;
-    });
-    return { ran: true, value };
+    return await runOnce(this.#parts, 'once', name, options, body, false);
   }
 
   /**
@@ -398,7 +347,7 @@ export class LockClient implements AsyncDisposable {
     if (typeof body !== 'function') throw invalid('cronJob(name, { key }, body) needs a function to run');
     warnOfKey(options.key, true);
     const { wait = Number.POSITIVE_INFINITY, keep = rememberedFor(options.key), skipIfRunning, ...others } = options;
-    return await this.#once('cronJob', name, { ...others, wait, keep }, body, skipIfRunning === true);
+    return await runOnce(this.#parts, 'cronJob', name, { ...others, wait, keep }, body, skipIfRunning === true);
   }
 
   /**
@@ -742,15 +691,6 @@ export class LockClient implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
-}
-
-function checkJobKey(call: 'once' | 'cronJob', key: unknown): void {
-  if (typeof key === 'string') return;
-  if (key === undefined || key === null)
-    throw invalid(`${call}(name, { key }, body) needs a \`key\`, like { key: '2026-01-31' }`);
-  // `String` would give all objects one key, and a date a key that depends on the time zone.
-  const cure = typeof key === 'number' || typeof key === 'bigint' ? 'String(key)' : 'an ID, or date.toISOString()';
-  throw invalid(`the \`key\` of \`${call}\` must be a string, not ${typeof key}: pass ${cure}`);
 }
 
 function schedulePage(response: unknown): SchedulePage {

@@ -135,6 +135,15 @@ export function checkWait(wait: Duration): number {
   return checkDuration(wait, '`wait`', 0, LIMITS.maxDurationMs, ', or Infinity');
 }
 
+export function checkJobKey(call: 'once' | 'cronJob', key: unknown): void {
+  if (typeof key === 'string') return;
+  if (key === undefined || key === null)
+    throw invalid(`${call}(name, { key }, body) needs a \`key\`, like { key: '2026-01-31' }`);
+  // `String` would give all objects one key, and a date a key that depends on the time zone.
+  const cure = typeof key === 'number' || typeof key === 'bigint' ? 'String(key)' : 'an ID, or date.toISOString()';
+  throw invalid(`the \`key\` of \`${call}\` must be a string, not ${typeof key}: pass ${cure}`);
+}
+
 export function checkKeep(keep: Duration | undefined): number {
   return keep === undefined ? DEFAULT_KEEP_MS : checkDuration(keep, '`keep`', 1, LIMITS.maxKeepMs);
 }

@@ -1,0 +1,61 @@
+/** The steps of one job: acquire its lock unless it is recorded, run its function, and record it. */
+import { invalid, LockdError } from '../errors/errors.ts';
+import type { ClientParts } from './acquiring.ts';
+import { HeldLock, type LockBody } from './held-lock.ts';
+import { checkName, checkSignal } from './options/checks.ts';
+import { warnOfKey } from './options/cron-job-options.ts';
+import { checkJobKey, checkKeep, type OnceOptions } from './options/lock-options.ts';
+import { JOB } from './results.ts';
+
+/**
+ * The result of `once` and `cronJob`. If `ran` is false, the job with this `key` had already run, unless `skipped` is
+ * true. `skipped` means that the `skipIfRunning` option dropped this run.
+ */
+export type OnceResult<Value> =
+  | { readonly ran: true; readonly value: Value }
+  | { readonly ran: false; readonly skipped?: true };
+
+export async function runOnce<Value>(
+  { core, sections, acquiring }: ClientParts,
+  call: 'once' | 'cronJob',
+  name: string,
+  options: OnceOptions,
+  body: LockBody<Value>,
+  skipIfRunning: boolean,
+): Promise<OnceResult<Value>> {
+  if (typeof options === 'function')
+    throw invalid(
+      'once(name, { key }, body) needs a `key` that identifies the job, such as an order number. To listen for an event, use on(event, listener)',
+    );
+  if (typeof body !== 'function') throw invalid('once(name, { key }, body) needs a function to run');
+  checkJobKey(call, options?.key);
+  if (options.mode === 'shared')
+    throw invalid(`${call}(name, { key }, body) is always exclusive: it takes no \`mode\``);
+  const key = checkName(options.key, '`key`');
+  warnOfKey(key, false);
+  const keepMs = checkKeep(options.keep);
+  const { jobs } = sections;
+  const enclosing = jobs.enclosing();
+  const extra = { onceKey: key, ...(skipIfRunning && { skipIfRunning }) };
+  const lock = await jobs.admit(enclosing, checkSignal(options.signal), (signal, isAdmitted) =>
+    acquiring.acquire(call, JOB, name, options, extra, { signal, isAdmitted }),
+  );
+  if (lock === undefined) return { ran: false };
+  if (lock === 'skipped') return { ran: false, skipped: true };
+  // Once the cluster has recorded the job as done, `once` resolves even if the lock is lost right afterwards.
+  const value = await sections.within(lock, async () => {
+    const result = await jobs.run({ call, key }, enclosing, lock, body);
+    try {
+      await core.calls.call('complete', [lock.handle, key, keepMs], { lockName: name });
+      jobs.results.recorded(lock);
+    } catch (error) {
+      // The job has run but was not recorded. If the lock is gone, throw a `LockLost`: a retryable error would make
+      // the caller run the job twice.
+      if (error instanceof LockdError && error.code === 'LOCKD_NOT_HELD') HeldLock.holdOf(lock).lose('unknown');
+      lock.assertHeld();
+      throw error;
+    }
+    return result;
+  });
+  return { ran: true, value };
+}
