@@ -31,12 +31,16 @@ declare const lock: import('lockd/client').HeldLock;
 declare const fence: import('lockd/fencing').SqlFence;
 declare const admin: any, pg: any, tx: any, sql: any, server: any, seat: any, Redlock: any, oldRedis: any;
 declare const app: any, db: any, createOrder: any, startConsumer: any, payments: any, poll: any, worker: any;
-declare const pool: { query: any; getConnection(): Promise<any> };
+declare const job: import('lockd').ScheduledJob;
+declare const pool: { query: any; end: any; getConnection(): Promise<any> };
 declare function hostname(): string;
 declare function sleep(ms: number): Promise<void>;
 declare function save(...values: any[]): Promise<void>;
 declare function sendInvoices(...values: any[]): Promise<void>;
 declare function invoicesOnce(scheduledAt: Date): Promise<void>;
+declare function sendInvoice(customer: any): Promise<void>;
+declare function sendReceipt(...values: any[]): Promise<void>;
+declare function activeCustomers(): AsyncIterable<{ id: number; amount: number }>;
 declare function work(): Promise<void>;
 `;
 

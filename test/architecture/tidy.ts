@@ -22,7 +22,7 @@ const functionSource = /\bFunction(?:\.prototype)?\.toString\b/;
 /** The text cannot show whether such a call adds a member or replaces one, so each is listed, by file. */
 const allowedReflection: Readonly<Record<string, readonly string[]>> = {
   // These add a member to an object that lockd has created.
-  'client/src/api/held-lock.ts': ['HeldLock.prototype inspected'],
+  'client/src/api/held-lock.ts': ['HeldLock.prototype inspected', "HeldLock.prototype 'each'"],
   'client/src/api/lock-client.ts': ['this REDIS_PORT'],
   'client/src/api/web-locks.ts': ["new DOMException(loss.message, 'AbortError') 'cause'"],
   'client/src/protocol/msgpack-reader.ts': ['map key'],

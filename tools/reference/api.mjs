@@ -19,6 +19,7 @@ export async function apiPages(entries) {
   // The order matters: a type is documented under the first entry point that exports or uses it.
   const { client: clientFile, service: serviceFile, ...files } = entries;
   const modules = await convert({ client: clientFile, ...files, service: serviceFile });
+  showEachUnderTick(modules[0]);
   // For `lockd/service`, list only the exports and not the types that they use, which would pull in the whole server.
   const service = modules.pop();
   const serviceExports = service.exports.map((each) => each.getTargetReflectionDeep?.() ?? each);
@@ -46,6 +47,15 @@ export async function apiPages(entries) {
     ),
     entry(service, [open(service).summaries(serviceExports)]),
   ]);
+}
+
+/** `HeldLock` declares `each`, but only a tick can call it. */
+function showEachUnderTick({ children }) {
+  const [lock, tick, type] = ['HeldLock', 'Tick', 'Each'].map((name) => children.find((child) => child.name === name));
+  const { name, comment, flags } = lock.children.find((member) => member.name === 'each');
+  lock.children = lock.children.filter((member) => member.name !== name);
+  const signatures = type.type.declaration.signatures.map((signature) => ({ ...signature, name, comment }));
+  tick.type.types.at(-1).declaration.children.push({ kind: Method, name, flags, signatures });
 }
 
 /**

@@ -62,8 +62,8 @@ export const TOPICS = [
   {
     page: 'client/jobs.md',
     title: 'Schedules and jobs',
-    first: ['ScheduleOptions', 'ScheduledJob', 'Tick'],
-    names: /^(?:(?:Forget|Pause|Resume)?Schedule|Tick|CronJob|Once)/,
+    first: ['ScheduleOptions', 'ScheduledJob', 'Tick', 'EachOptions'],
+    names: /^(?:(?:Forget|Pause|Resume)?Schedule|Tick|Each|CronJob|Once)/,
   },
   {
     page: 'client/coordination.md',

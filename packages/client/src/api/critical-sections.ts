@@ -2,6 +2,7 @@ import { Deferred } from '../errors/deferred.ts';
 import { type LockLost, lossBehind } from '../errors/errors.ts';
 import type { RequestHost } from '../locks/request-host.ts';
 import { ChurnMap } from '../session/churn-map.ts';
+import { BatchWarnings } from './batch-warnings.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 import { JobResults } from './job-results.ts';
@@ -27,7 +28,9 @@ export class CriticalSections {
   #closers: { readonly locks: Set<HeldLock>; readonly done: Deferred<void> } | undefined;
 
   constructor(holding: HoldingContext, host: RequestHost, awaitsRelease: boolean, onEnd: () => void) {
-    this.jobs = new Jobs(holding, new JobResults(host.timers.warningClock), this);
+    const { warningClock } = host.timers;
+    const results = new JobResults(warningClock);
+    this.jobs = new Jobs(holding, results, new BatchWarnings(results, warningClock), this);
     this.#holding = holding;
     this.#host = host;
     this.#awaitsRelease = awaitsRelease;
@@ -180,6 +183,7 @@ export class CriticalSections {
     HeldLock.holdOf(lock).hasBody = false;
     this.#holding.sectionEnded();
     this.jobs.results.released(lock);
+    this.jobs.warnings.released(lock);
     if (this.#leading.size > 0) this.#leading.delete(lock);
     this.#closers?.locks.delete(lock);
     this.#notifyClosers();

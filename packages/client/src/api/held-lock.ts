@@ -10,6 +10,7 @@ import type { Instant } from '../time/clock.ts';
 import { MIN_LEASE_MS } from '../time/lease-clock.ts';
 import { type CallOptions, checkCallOptions } from './options/call-options.ts';
 import { checkDuration, shown } from './options/checks.ts';
+import type { Each } from './options/each-options.ts';
 import { lossesFirst } from './public-calls.ts';
 
 /** The function that `withLock` runs while it holds the lock. */
@@ -52,6 +53,29 @@ export interface HeldLockInfo {
  * tokens smaller than the largest that it has seen.
  */
 export class HeldLock implements AsyncDisposable {
+  // Declared here and not in `Tick`, so that a test can still build a `Tick` from a lock.
+  /**
+   * Only on the tick of a schedule. Runs `body` once for each item, although the tick may be resumed or retried.
+   * `step` names this list within the job. The list, and all code before this call, runs again in each run of the
+   * tick, so it must only read.
+   *
+   * When `close()` begins, the tick loses its lock or reaches `maxHold`, no further item starts. The call waits for
+   * the running items, closes the iterator, aborts the tick's `signal`, and rejects with a `LockLost`.
+   *
+   * An item that throws causes a warning, and the other items still run. The call then rejects with an
+   * `AggregateError` of the first ten errors. The tick always waits for this call, and shares its rejection even if you
+   * catch that. A tick runs one `each` at a time: a nested or parallel call fails it with LOCKD_INVALID.
+   *
+   * @example
+   * ```ts
+   * locks.schedule('invoices', '0 3 1 * *', { maxHold: '2h' }, ({ each }) =>
+   *   each('send', customers, { id: (customer) => customer.id, concurrency: 10 }, (customer, { idempotencyKey }) =>
+   *     sendInvoice(customer, idempotencyKey),
+   *   ),
+   * );
+   * ```
+   */
+  declare readonly each: this extends { readonly scheduledAt: Date } ? Each : unknown;
   readonly #hold: Hold;
 
   static {
@@ -63,6 +87,7 @@ export class HeldLock implements AsyncDisposable {
         return this.toJSON();
       },
     });
+    Object.defineProperty(HeldLock.prototype, 'each', { value: refuseEach, writable: true, configurable: true });
   }
 
   #disposal: Promise<LockLost | undefined> | undefined;
@@ -416,6 +441,14 @@ export class HeldLock implements AsyncDisposable {
     };
     return this.held ? this.#call(type, options, sendIfHeld) : sendIfHeld();
   }
+}
+
+function refuseEach(): Promise<never> {
+  return rejection(
+    invalid(
+      'only the tick of `schedule` has `each`: call it in a scheduled function, and start that with runNow() if you need it now',
+    ),
+  );
 }
 
 function isLoss(error: unknown): boolean {

@@ -9,7 +9,7 @@ export const CRON_JOB_CURE =
 
 /** One run of a job. The `key` of a tick is its time. */
 export interface JobRun {
-  readonly call: 'once' | 'cronJob' | 'schedule';
+  readonly call: 'once' | 'cronJob' | 'schedule' | 'each';
   readonly key: string;
 }
 
@@ -32,6 +32,14 @@ export class JobResults {
     if (this.#stage === 'closed') this.report();
   }
 
+  get isOpen(): boolean {
+    return this.#stage === 'open';
+  }
+
+  get isForced(): boolean {
+    return this.#isForced;
+  }
+
   /** Whether a warning has been emitted, which Node.js may not have printed yet. */
   get hasWarned(): boolean {
     return this.#hasWarned;
@@ -45,14 +53,14 @@ export class JobResults {
       cause.reason === 'client-closed'
         ? `${label} has returned after close() had interrupted it, or the work around it. ${effect}. Make it safe to repeat. Or check the outer \`signal\` before each item, give close() a \`drain\`, keep each item shorter than both that and half of \`releaseTimeout\`, and leave \`trackHolding\` on`
         : `${label} has returned after the work around it was interrupted, because ${cause.message}. ${effect}. Make it safe to repeat`;
-    this.#warn('LOCKD_RESULT_UNRECORDED', message, cause.reason, label);
+    this.warn('LOCKD_RESULT_UNRECORDED', message, cause.reason, label);
   }
 
   /** Reports a `cronJob` that this client's `close()` has ended early, unless it had already given up on that job. */
   interruptedCronJob(lock: HeldLock, run: JobRun): void {
     if (this.#isForced || this.#stage !== 'closing') return;
     const label = labelOf(lock, run);
-    this.#warn('LOCKD_WORK_UNFINISHED', `close() has interrupted ${label}. ${CRON_JOB_CURE}`, 'cronJob', label);
+    this.warn('LOCKD_WORK_UNFINISHED', `close() has interrupted ${label}. ${CRON_JOB_CURE}`, 'cronJob', label);
   }
 
   has(lock: HeldLock): boolean {
@@ -82,19 +90,19 @@ export class JobResults {
     this.#stage = 'closed';
     if (this.#unrecorded.size === 0) return;
     const jobs = shortList([...this.#unrecorded].map(([lock, run]) => labelOf(lock, run)));
-    this.#warn(
+    this.warn(
       'LOCKD_RESULT_UNRECORDED',
       `close() ended before the cluster confirmed the result of ${jobs}. The function has run, but the job may run again. Make it safe to repeat, give close() a \`drain\` that covers it, and stop instances one at a time, so that the cluster keeps its quorum`,
     );
     this.#unrecorded.clear();
   }
 
-  #warn(code: WarningCode, message: string, subject?: string, label?: string): void {
+  warn(code: WarningCode, message: string, subject?: string, label?: string): void {
     this.#hasWarned = true;
     warn(code, message, { clock: this.#clock, subject, label });
   }
 }
 
-function labelOf({ name }: HeldLock, { call, key }: JobRun): string {
+export function labelOf({ name }: Pick<HeldLock, 'name'>, { call, key }: JobRun): string {
   return `\`${call}\` ${JSON.stringify(name)} (${key})`;
 }

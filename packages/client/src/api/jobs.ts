@@ -1,7 +1,8 @@
 import { offAbort, onAbort } from '../errors/abort-relay.ts';
 import { Deferred } from '../errors/deferred.ts';
-import { closedError, LockdError, type LockLost, lossBehind } from '../errors/errors.ts';
+import { closedError, isOfClose, type LockLost, lossBehind } from '../errors/errors.ts';
 import type { Hold } from '../locks/hold.ts';
+import type { BatchWarnings } from './batch-warnings.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 import type { JobResults, JobRun } from './job-results.ts';
@@ -18,7 +19,7 @@ interface Sections {
 
 type Acquire<Other> = (signal: AbortSignal | undefined, isAdmitted?: true) => Promise<HeldLock | Other>;
 
-/** A running callback of `once` or `cronJob`. */
+/** A running callback of `once`, `cronJob`, `schedule` or `each`. */
 interface Job {
   readonly call: JobRun['call'];
   /** The job's sequence number within its client, starting at 1. */
@@ -73,6 +74,7 @@ const groupsByTerm = new WeakMap<HeldLock, JobGroup>();
  */
 export class Jobs {
   readonly results: JobResults;
+  readonly warnings: BatchWarnings;
   readonly late: LateJobs = new LateJobs();
   readonly #holding: HoldingContext;
   readonly #sections: Sections;
@@ -88,9 +90,10 @@ export class Jobs {
    */
   readonly #interruptedHolds = new Set<Hold>();
 
-  constructor(holding: HoldingContext, results: JobResults, sections: Sections) {
+  constructor(holding: HoldingContext, results: JobResults, warnings: BatchWarnings, sections: Sections) {
     this.#sections = sections;
     this.results = results;
+    this.warnings = warnings;
     this.#holding = holding;
     this.#sharedGroup = holding.isKnown ? undefined : new JobGroup();
   }
@@ -164,7 +167,11 @@ export class Jobs {
     const groups = this.#groupsOf(enclosing);
     // Do not start a job that already counts as interrupted. It could not be recorded as done, so it would run twice.
     const earlier = isAnyInUse(this.#interruptedHolds) ? own.closedLoss() : this.#interruption(job, own, outer);
-    if (earlier !== undefined) throw earlier;
+    if (earlier !== undefined) {
+      this.warnings.refused(lock.name, run, enclosing, earlier);
+      throw earlier;
+    }
+    const item = this.warnings.started(lock, run, enclosing, () => this.#interruption(job, own, outer) !== undefined);
     jobsByLock.set(lock, job);
     for (const group of groups) group.jobs.add(job);
     this.late.started(lock, outer);
@@ -176,14 +183,18 @@ export class Jobs {
       if (interruption === undefined && own.overrunLoss === undefined) this.results.add(lock, run);
       lock.assertHeld();
       if (interruption === undefined) return value;
-      if (this.#mayBeNested(job, outer)) this.results.returnedAfterAbort(lock, run, interruption);
+      const hasOwnReport = call === 'each' || (item !== undefined && this.warnings.isClosing(item));
+      if (!hasOwnReport && this.#mayBeNested(job, outer)) this.results.returnedAfterAbort(lock, run, interruption);
       throw interruption;
     } catch (error) {
-      if (call === 'cronJob' && [error, this.#interruption(job, own, outer)].some(isOfClose))
-        this.results.interruptedCronJob(lock, run);
+      const interruption = this.#interruption(job, own, outer);
+      if (call === 'cronJob' && [error, interruption].some(isOfClose)) this.results.interruptedCronJob(lock, run);
+      if (item !== undefined && !this.results.has(lock))
+        this.warnings.failed(item, lossBehind(error, interruption) ?? error);
       throw error;
     } finally {
       own.work = 'ended';
+      if (item !== undefined) this.warnings.ended(item);
       jobsByLock.delete(lock);
       for (const group of groups) {
         group.jobs.delete(job);
@@ -326,12 +337,6 @@ async function waitIn<Result>(
 /** Whether the application has read the signal of a tick or of its re-entry, and the tick's `maxHold` has aborted it. */
 function isStoppedByOverrun(hold: Hold): boolean {
   return hold.isSignalGiven && hold.overrunLoss !== undefined;
-}
-
-/** Whether `close()` has caused this error. */
-function isOfClose(error: unknown): boolean {
-  if (lossBehind(error, undefined)?.reason === 'client-closed') return true;
-  return error instanceof LockdError && error.code === 'LOCKD_CLOSED';
 }
 
 /** Returns the holds of these locks, and of the locks that they have re-entered. */

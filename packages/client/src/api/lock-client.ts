@@ -326,7 +326,7 @@ export class LockClient implements AsyncDisposable {
    * ```
    */
   async once<Value>(name: string, options: OnceOptions, body: LockBody<Value>): Promise<OnceResult<Value>> {
-    return await runOnce(this.#parts, 'once', name, options, body, false);
+    return await runOnce(this.#parts, 'once', name, options, body);
   }
 
   /**

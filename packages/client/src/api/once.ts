@@ -17,11 +17,11 @@ export type OnceResult<Value> =
 
 export async function runOnce<Value>(
   { core, sections, acquiring }: ClientParts,
-  call: 'once' | 'cronJob',
+  call: 'once' | 'cronJob' | 'each',
   name: string,
   options: OnceOptions,
   body: LockBody<Value>,
-  skipIfRunning: boolean,
+  skipIfRunning = false,
 ): Promise<OnceResult<Value>> {
   if (typeof options === 'function')
     throw invalid(
@@ -37,14 +37,21 @@ export async function runOnce<Value>(
   const { jobs } = sections;
   const enclosing = jobs.enclosing();
   const extra = { onceKey: key, ...(skipIfRunning && { skipIfRunning }) };
-  const lock = await jobs.admit(enclosing, checkSignal(options.signal), (signal, isAdmitted) =>
-    acquiring.acquire(call, JOB, name, options, extra, { signal, isAdmitted }),
-  );
+  const run = { call, key };
+  let lock: HeldLock | 'skipped' | undefined;
+  try {
+    lock = await jobs.admit(enclosing, checkSignal(options.signal), (signal, isAdmitted) =>
+      acquiring.acquire(call, JOB, name, options, extra, { signal, isAdmitted }),
+    );
+  } catch (error) {
+    jobs.warnings.refused(name, run, enclosing, error);
+    throw error;
+  }
   if (lock === undefined) return { ran: false };
   if (lock === 'skipped') return { ran: false, skipped: true };
   // Once the cluster has recorded the job as done, `once` resolves even if the lock is lost right afterwards.
   const value = await sections.within(lock, async () => {
-    const result = await jobs.run({ call, key }, enclosing, lock, body);
+    const result = await jobs.run(run, enclosing, lock, body);
     try {
       await core.calls.call('complete', [lock.handle, key, keepMs], { lockName: name });
       jobs.results.recorded(lock);

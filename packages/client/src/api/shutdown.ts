@@ -189,6 +189,7 @@ export class Shutdown {
       }
       this.#sections.jobs.aborted(hold);
     }
+    this.#sections.jobs.warnings.aborted();
   }
 
   #isBusy(now: Instant): boolean {
@@ -216,6 +217,7 @@ export class Shutdown {
   }
 
   #resolve(): void {
+    this.#sections.jobs.warnings.close();
     this.#sections.jobs.results.report();
     const printed = this.#printWarnings();
     if (printed === undefined) this.#done.resolve();

@@ -24,6 +24,7 @@ const TRACED_CALLS: ReadonlySet<string> = new Set([
   'withPermit',
   'once',
   'cronJob',
+  'each',
   'locks.request',
 ]);
 

@@ -13,6 +13,7 @@ export type WorkCall =
   | 'once'
   | 'cronJob'
   | 'schedule'
+  | 'each'
   | 'election.run'
   | 'locks.request';
 
@@ -37,6 +38,10 @@ const MISTAKES = {
     'has a second parameter and returns no promise, but lockd passes no callback such as `done`',
     'Remove that parameter, and return a promise that settles when the work has ended',
   ],
+  itemCallback: [
+    'has a third parameter and returns no promise, but lockd passes no callback such as `done`',
+    'Remove that parameter, and return a promise that settles when the work has ended',
+  ],
 } as const;
 
 /** Calls the application's function, and warns if it has a second parameter and returns no promise. */
@@ -46,12 +51,28 @@ export function startWork<Lock extends { readonly name: string }, Result>(
   lock: Lock,
 ): Result {
   const result = body(lock);
+  if (expectsCallback(body, 1, result)) warnOf('callback', call, lock.name);
+  return result;
+}
+
+/** Like `startWork`, for the function of `each`. */
+export function startItem<Lock extends { readonly name: string }>(
+  body: (item: unknown, lock: Lock) => unknown,
+  item: unknown,
+  lock: Lock,
+): unknown {
+  const result = body(item, lock);
+  if (expectsCallback(body, 2, result)) warnOf('itemCallback', 'each', lock.name);
+  return result;
+}
+
+function expectsCallback(body: { readonly length: number }, argumentCount: number, result: unknown): boolean {
   try {
-    if (body.length > 1 && !('then' in Object(result))) warnOf('callback', call, lock.name);
+    return body.length > argumentCount && !('then' in Object(result));
   } catch {
     // A proxy may refuse any access.
+    return false;
   }
-  return result;
 }
 
 /** Warns if the awaited result of the application's function is work that has yet to run. */
@@ -119,7 +140,7 @@ export function warnOfFunction(call: keyof typeof CALLS_WITH_FUNCTION, options: 
 
 function warnOf(mistake: keyof typeof MISTAKES, call: WorkCall, name: string): void {
   const [what, cure] = MISTAKES[mistake];
-  const isJob = call === 'once' || call === 'cronJob' || call === 'schedule';
+  const isJob = call === 'once' || call === 'cronJob' || call === 'schedule' || call === 'each';
   const effect = isJob ? 'The job is recorded as done' : 'The lock is released';
   warnOnce(
     'LOCKD_UNAWAITED_WORK',

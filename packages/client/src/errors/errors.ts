@@ -175,6 +175,12 @@ export function lossBehind(error: unknown, loss: LockLost | undefined): LockLost
   return error.cause instanceof LockLost ? error.cause : loss;
 }
 
+/** Whether `close()` has caused this error. */
+export function isOfClose(error: unknown): boolean {
+  if (lossBehind(error, undefined)?.reason === 'client-closed') return true;
+  return error instanceof LockdError && error.code === 'LOCKD_CLOSED';
+}
+
 /** Sets the `lockName` of an error that rejects only one call. */
 export function ofLock(lockName: string | undefined, error: LockdError): LockdError {
   return Object.assign(error, { lockName });

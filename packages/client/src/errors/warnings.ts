@@ -2,11 +2,11 @@ import { thrownText, warn, warnOnce } from '../protocol/index.ts';
 import type { WarningClock, WarningEvent } from '../protocol/warn.ts';
 import { type LockdError, LockLost } from './errors.ts';
 
-const MAX_ITEMS_SHOWN = 10;
+export const MAX_ITEMS_SHOWN = 10;
 
-/** Lists the first items, and counts the others. */
-export function shortList(items: readonly string[]): string {
-  const count = items.length - MAX_ITEMS_SHOWN;
+/** Lists the first items, and counts the others. `total` includes those that the caller has not kept. */
+export function shortList(items: readonly string[], total: number = items.length): string {
+  const count = total - MAX_ITEMS_SHOWN;
   const others = count > 0 ? ` and ${count} ${count === 1 ? 'other' : 'others'}` : '';
   return `${items.slice(0, MAX_ITEMS_SHOWN).join(', ')}${others}`;
 }

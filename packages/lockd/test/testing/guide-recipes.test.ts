@@ -4,12 +4,17 @@
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
-import { type LockClient, LockdError } from '@lockd/client';
+import { type LockClient, LockdError, type ScheduledJob } from '@lockd/client';
 import { type TestCluster, testCluster } from 'lockd/testing';
-import { expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 
 const GUIDES = new URL('../../../../docs/guides/', import.meta.url);
-const SNIPPETS = [...readdirSync(GUIDES), '../reference/calls.md'].flatMap((page) =>
+const SNIPPETS = [
+  ...readdirSync(GUIDES),
+  '../reference/calls.md',
+  '../reference/jobs.md',
+  '../reference/batches.md',
+].flatMap((page) =>
   [...readFileSync(new URL(page, GUIDES), 'utf8').matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => ({
     page,
     code,
@@ -166,7 +171,7 @@ test('the consumer recipe leaves one consumer, also if a term ends while its con
   expect([...consumers]).toEqual([0]);
 });
 
-test('the batch recipe sends each invoice once, although a signal stops its first process', async () => {
+test('the first program of the batch guide sends each invoice once, although a signal stops its first process', async () => {
   await using cluster = await testCluster({ startDate: '2027-03-01T02:59:59Z' });
   const sent: string[] = [];
   const handlers: (() => void)[] = [];
@@ -182,7 +187,7 @@ test('the batch recipe sends each invoice once, although a signal stops its firs
   expect(sent).toEqual(
     Array.from(
       { length: 100 },
-      (_, index) => `process ${index < 50 ? first : 1 - first} has sent invoice ${index + 1}`,
+      (_, index) => `process ${index < 20 ? first : 1 - first} has sent invoice ${index + 1}`,
     ),
   );
 });
@@ -192,10 +197,82 @@ test('the recipe for a leader that hangs keeps a working leader, and then lets t
   const polls: number[] = [];
   for (const [index, locks] of (await twoClients(cluster)).entries()) {
     const poll = (signal: AbortSignal) => (polls.push(index) < 3 ? cluster.sleep('16s') : once(signal, 'abort'));
-    void run('term.extend', { locks, poll, sleep: (ms: number) => cluster.sleep(ms) });
+    void run('term.extend', { locks, poll, console, sleep: (ms: number) => cluster.sleep(ms) });
   }
   await cluster.advance('70s');
   expect(polls).toEqual([0, 0, 0, 1]);
+});
+
+test('the recipe for a leader that hangs logs a failed poll, and polls again', async () => {
+  await using cluster = await testCluster();
+  const poll = vi.fn<() => Promise<void>>().mockRejectedValueOnce('the database is down').mockResolvedValue();
+  const error = vi.fn<(error: unknown) => void>();
+  const sleep = (ms: number) => cluster.sleep(ms);
+  void run('term.extend', { locks: await cluster.connect(), poll, console: { error }, sleep });
+  await cluster.advance('2.5s');
+  expect([poll.mock.calls.length, error.mock.calls]).toEqual([3, [['the database is down']]]);
+});
+
+describe('the batch recipes', () => {
+  /** Three customers. The first request of `failing` is declined. */
+  async function shop(failing: string) {
+    const cluster = await testCluster({ startDate: '2027-03-01T02:59:59Z' });
+    onTestFinished(() => cluster.close());
+    vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    const effects: string[] = [];
+    const failures = new Set([failing]);
+    const effect = async (what: string) => {
+      if (failures.delete(what)) throw new Error('declined');
+      effects.push(what);
+    };
+    const customers = [1, 2, 3].map((id) => ({ id }));
+    const locks = await cluster.connect();
+    const jobs: ScheduledJob[] = [];
+    const globals = {
+      locks: {
+        once: locks.once.bind(locks),
+        schedule: (...args: Parameters<LockClient['schedule']>) => jobs.push(locks.schedule(...args)),
+      },
+      pool: { query: async (_: string, [after = 0] = []) => ({ rows: customers.filter(({ id }) => id > after) }) },
+      activeCustomers: () => customers,
+      payments: { charge: (id: number) => effect(`charge ${id}`) },
+      sendReceipt: (id: number) => effect(`receipt ${id}`),
+      sendInvoice: ({ id }: { id: number }) => effect(`invoice ${id}`),
+      console: { log() {}, error() {} },
+    };
+    const jumpTo = (date: string) => cluster.setDate(`2027-${date}Z`).then(() => cluster.advance('3s'));
+    const start = (text: string) => run(text, globals).then(() => cluster.advance('2s'));
+    return { effects, start, jumpTo, retry: () => cluster.advanceUntil((jobs.at(-1) as ScheduledJob).runNow()) };
+  }
+
+  test.each([
+    ['LIMIT 500', 'charge 2', ['charge 1', 'charge 3', 'charge 2']],
+    ['sendReceipt', 'receipt 1', ['charge 1', 'charge 2', 'receipt 2', 'charge 3', 'receipt 3', 'receipt 1']],
+    ['let failures', 'invoice 2', ['invoice 1', 'invoice 3', 'invoice 2']],
+  ])('with "%s" repeat only "%s" in a retry after three weeks', async (text, failing, expected) => {
+    const { effects, start, jumpTo, retry } = await shop(failing);
+    await start(text);
+    await jumpTo('03-22T12:00:00');
+    await retry();
+    expect(effects).toEqual(expected);
+  });
+
+  test('with `key` charge once a month, and retry on the next day', async () => {
+    const { effects, start, jumpTo } = await shop('charge 2');
+    await start('key: month');
+    for (const day of ['03-02', '03-31']) await jumpTo(`${day}T02:59:59`);
+    expect(effects).toEqual(['charge 1', 'charge 3', 'charge 2']);
+    await jumpTo('04-01T02:59:59');
+    expect(effects.slice(3)).toEqual(['charge 1', 'charge 2', 'charge 3']);
+  });
+
+  test('for the move to `each` skip the items of the hand-written loop', async () => {
+    const { effects, start, retry } = await shop('invoice 2');
+    await start('let failures');
+    await start('({ each, scheduledAt }) =>\n  each');
+    await retry();
+    expect(effects).toEqual(['invoice 1', 'invoice 3', 'invoice 2']);
+  });
 });
 
 test('the helper with an optional lock takes the lock, or re-enters it', async () => {
@@ -216,15 +293,28 @@ test('the recipe for a lost lock repeats finished work with the same idempotency
   expect(keys).toEqual(['order-7', 'order-7']);
 });
 
+async function orderRecipe(cluster: TestCluster) {
+  let count = 0;
+  const globals = { db: database(cluster), createOrder: () => `order ${++count}` };
+  return (locks: LockClient, args: string) => run('placeOrder', { locks, ...globals }, `placeOrder(${args})`);
+}
+
 test('the recipe for a retried request returns the first response, also if its run was not recorded', async () => {
   await using cluster = await testCluster();
   const clients = await twoClients(cluster);
-  let count = 0;
-  const globals = { db: database(cluster), createOrder: () => `order ${++count}` };
-  const place = (client: LockClient) => run('placeOrder', { locks: client, ...globals }, "placeOrder('k')");
-  expect(await cluster.advanceUntil(Promise.all(clients.map(place)))).toEqual(['order 1', 'order 1']);
-  expect(await clients[0].resetCompletion('order:k', 'k')).toBe(true);
-  expect(await cluster.advanceUntil(place(clients[1]))).toBe('order 1');
+  const place = await orderRecipe(cluster);
+  const responses = await cluster.advanceUntil(Promise.all(clients.map((client) => place(client, "7, 'k'"))));
+  expect(responses).toEqual(['order 1', 'order 1']);
+  expect(await clients[0].resetCompletion('order:[7,"k"]', '[7,"k"]')).toBe(true);
+  expect(await cluster.advanceUntil(place(clients[1], "7, 'k'"))).toBe('order 1');
+});
+
+test('the recipe for a retried request separates customers, and refuses a missing key', async () => {
+  await using cluster = await testCluster();
+  const [client, place] = [await cluster.connect(), await orderRecipe(cluster)];
+  expect(await cluster.advanceUntil(place(client, "7, '1'"))).toBe('order 1');
+  expect(await cluster.advanceUntil(place(client, "8, '1'"))).toBe('order 2');
+  await expect(place(client, '7, undefined')).rejects.toMatchObject({ statusCode: 400 });
 });
 
 test('the recipe for notifying a holder stops its work when another client waits, and not before', async () => {

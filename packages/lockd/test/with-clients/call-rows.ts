@@ -230,6 +230,7 @@ export const WITHOUT_ROW: Readonly<Record<string, readonly string[]>> = {
     'client.on',
     'client.unref',
     'lock.assertHeld',
+    'lock.each',
     'lock.toJSON',
     'lock.Symbol(nodejs.util.inspect.custom)',
     'watch.Symbol(Symbol.asyncIterator)',

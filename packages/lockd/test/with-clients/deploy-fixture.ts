@@ -70,6 +70,8 @@ export class Application {
   /** Every lock name starts with this, so that a warning shows its application. */
   readonly name: string;
   readonly effects: number[] = [];
+  /** The effects whose job a tick has called. */
+  readonly calledByTicks = new Set<number>();
   /** The codes of the errors that the application's own code has got. */
   readonly errors = new Set<string>();
   readonly #processes: AppProcess[] = [];

@@ -1,5 +1,5 @@
 /** Takes the recipes of the guides through a rolling deploy, and counts their effects. */
-import type { HeldLock, LockClient } from '@lockd/client';
+import type { HeldLock, LockClient, Tick } from '@lockd/client';
 import type { Redis } from 'ioredis';
 import { redisForLocks } from 'lockd/redis';
 import { testCluster } from 'lockd/testing';
@@ -11,6 +11,7 @@ import { Application, type AppProcess } from './deploy-fixture.ts';
 const MOMENTS_MS = [55, 1135, 2775];
 const UNFINISHED = 'warning LOCKD_WORK_UNFINISHED';
 const UNRECORDED = 'warning LOCKD_RESULT_UNRECORDED';
+const REFUSED = 'warning LOCKD_JOBS_REFUSED';
 const [CLOSED, LOST] = ['LOCKD_CLOSED', 'LOCKD_LOST'];
 
 /** Starts the work, and returns how many effects it should have. */
@@ -24,6 +25,7 @@ type Call = (
   id: number,
 ) => Promise<unknown>;
 
+const isWarning = (report: string) => report.startsWith('warning');
 const range = (length: number) => Array.from({ length }, (_, index) => index);
 
 const once: Call = (locks, name, body, id) => locks.once(`${name}${id}`, { key: 'event' }, body);
@@ -63,23 +65,51 @@ const steps =
     return { count, work };
   };
 
-/** The batch of the `once` guide, with three workers. */
+/** The list of the batch guide, three items at a time. An item with `isNested` has two steps. */
+const eachOf =
+  (count: number, itemMs: number, { readsSignal = false, isNested = false } = {}): Job =>
+  ({ name, calledByTicks }) => ({
+    count: isNested ? 2 * count : count,
+    work: (own, tick) =>
+      (tick as Tick).each('send', range(count), { id: Number, concurrency: 3 }, async (id, lock) => {
+        const ms = itemMs - 70 * (id % 3);
+        calledByTicks.add(id);
+        if (!isNested) return await own.effect(id, ms, readsSignal ? lock.signal : undefined);
+        for (const step of [id, count + id]) await once(own.locks, name, () => own.effect(step, ms / 2), step);
+      }),
+  });
+
+interface LoopShape {
+  isBlind?: boolean;
+  /** A lasting step outside `once`: an item is claimed before it, or has a second effect after it. */
+  step?: 'before' | 'after';
+  /** Runs the loop under a second lock, whose signal is not read. */
+  hasSecondLock?: boolean;
+}
+
+/** The hand-written loop of the jobs reference, with three workers. */
 const batch =
-  (count: number, itemMs: number, isBlind = false): Job =>
-  ({ name }) => ({
-    count,
-    async work(own, lock) {
-      const ids = range(count).values();
+  (count: number, itemMs: number, { isBlind, step, hasSecondLock }: LoopShape = {}): Job =>
+  ({ name, calledByTicks }) => {
+    const unclaimed = range(count).values();
+    const loop: Work = async (own, lock) => {
+      const ids = step === 'before' ? unclaimed : range(count).values();
       const worker = async (lane: number) => {
-        for (const id of ids) {
-          if (!isBlind && lock.signal.aborted) return;
-          await once(own.locks, name, () => own.effect(id, itemMs - 70 * lane), id).catch(() => {});
+        while (isBlind || !lock.signal.aborted) {
+          const { done, value: id } = ids.next();
+          if (done) return;
+          if ('scheduledAt' in lock) calledByTicks.add(id);
+          const result = once(own.locks, name, () => own.effect(id, itemMs - 70 * lane), id);
+          const { ran } = (await result.catch(() => ({}))) as { ran?: boolean };
+          if (step === 'after' && ran && !lock.signal.aborted) await own.effect(count + id, 0);
         }
       };
       await Promise.all(range(3).map(worker));
       if (!isBlind) lock.signal.throwIfAborted();
-    },
-  });
+    };
+    const underSecondLock: Work = (own, lock) => own.locks.withLock(`${name}second`, () => loop(own, lock));
+    return { count: step === 'after' ? 2 * count : count, work: hasSecondLock ? underSecondLock : loop };
+  };
 
 const started =
   (start: (app: Application, work: Work) => unknown) =>
@@ -180,10 +210,39 @@ interface Row {
 }
 
 const TABLE: [string, Recipe, Row][] = [
-  ['a batch', schedule(batch(36, 900)), {}],
-  ['a batch whose items just fit the margin', schedule(batch(15, 2450)), {}],
-  ['a batch whose items outlast the margin', schedule(batch(9, 3900)), { damage: 'repeats', reports: [UNRECORDED] }],
-  ['a batch that ignores its signal', schedule(batch(42, 900, true)), { damage: 'repeats', reports: [UNFINISHED] }],
+  ['`each`', schedule(eachOf(18, 900)), {}],
+  ['`each` with items that outlast the drain', schedule(eachOf(9, 7900)), {}],
+  ['`each` with two slow steps in an item', schedule(eachOf(6, 7900, { isNested: true })), {}],
+  ['`each` with short items that follow their signal', schedule(eachOf(9, 2900, { readsSignal: true })), {}],
+  [
+    '`each` with slow items that follow their signal',
+    schedule(eachOf(6, 3900, { readsSignal: true })),
+    { damage: 'repeats', reports: [UNRECORDED] },
+  ],
+  ['`each` with items that outlast close()', schedule(eachOf(3, 9000)), { damage: 'repeats', reports: [UNFINISHED] }],
+  ['a batch', schedule(batch(36, 900)), { also: [REFUSED] }],
+  ['a batch under two locks', schedule(batch(36, 900, { hasSecondLock: true })), { also: [REFUSED] }],
+  ['a batch whose items just fit the margin', schedule(batch(15, 2450)), { also: [REFUSED] }],
+  [
+    'a batch whose items outlast the margin',
+    schedule(batch(9, 3900)),
+    { damage: 'repeats', reports: [UNRECORDED], also: [REFUSED] },
+  ],
+  [
+    'a batch that ignores its signal',
+    schedule(batch(42, 900, { isBlind: true })),
+    { damage: 'repeats', reports: [UNFINISHED, UNRECORDED] },
+  ],
+  [
+    'a batch with a step before `once`',
+    schedule(batch(36, 900, { step: 'before' })),
+    { damage: 'loses', reports: [REFUSED] },
+  ],
+  [
+    'a batch with a step after `once`',
+    schedule(batch(36, 900, { step: 'after' })),
+    { damage: 'loses', reports: [REFUSED] },
+  ],
   ['a batch in a cronJob', cronJob(batch(66, 900)), { damage: 'loses', reports: [UNFINISHED, LOST] }],
   ['a webhook of 3 s', requests(once, 2, 3000), {}],
   [
@@ -246,6 +305,7 @@ test.each(TABLE)(
       const { size } = new Set(app.effects);
       return {
         damage: [...(size < app.effects.length ? ['repeats'] : []), ...(size === count ? [] : ['loses'])],
+        harmedItems: [...app.calledByTicks].filter((id) => app.effects.filter((done) => done === id).length !== 1),
         reports: [...app.errors, ...warningsOf(app).map(([, options]) => `warning ${options?.code}`)],
       };
     };
@@ -256,6 +316,10 @@ test.each(TABLE)(
     expect(new Set(trials.flatMap((trial) => trial.reports))).toEqual(new Set([...reports, ...also]));
     for (const trial of trials.filter((each) => each.damage.length > 0))
       expect(trial.reports).toEqual(expect.arrayContaining(reports));
+    expect(
+      trials.filter((trial) => trial.harmedItems.length > 0 && !trial.reports.some(isWarning)),
+      'a process warns if a `once` that a tick has called is repeated or dropped',
+    ).toEqual([]);
     expect([...apps.values()].flatMap(warningsOf), 'each warning names its work').toHaveLength(warn.mock.calls.length);
   },
 );

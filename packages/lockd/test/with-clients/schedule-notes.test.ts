@@ -158,7 +158,7 @@ describe('gaps', () => {
     await cluster.advance('6s');
     expect(starts.slice(0, 3)).toEqual(['01T03:00', '01T03:00', '01T03:01']);
     expect(warnings().join()).not.toContain('GAP');
-    expect(warnings().at(-1)).toMatch(/^LOCKD_SCHEDULE_LONG_RUN .*03:01:10/);
+    expect(warnings().at(end === 'crashes' ? -2 : -1)).toMatch(/^LOCKD_SCHEDULE_LONG_RUN .*03:01:10/);
   });
 
   test('a second outage warns too, and neither calls onError', async () => {

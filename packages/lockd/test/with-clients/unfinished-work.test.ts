@@ -78,7 +78,7 @@ test.each<[string, Start]>([
 });
 
 test.each([true, false])('close() reports a nested job that has returned (trackHolding: %s)', async (trackHolding) => {
-  const start: Start = (client) => client.schedule('a', DAILY, () => client.once('item', KEY, obey));
+  const start: Start = (client) => client.withLock('a', () => client.once('item', KEY, obey));
   expect(await warningsOf(start, { connect: { trackHolding } })).toEqual(
     like(
       /^LOCKD_RESULT_UNRECORDED `once` "item" \(k\) has returned after close\(\).*before each item.*half of `releaseTimeout`/,

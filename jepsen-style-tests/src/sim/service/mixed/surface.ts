@@ -115,6 +115,7 @@ members<sdk.HeldLock>()({
   name: READ,
   names: READ,
   prefix: DESCRIPTIVE,
+  each: skipped('only a tick has it'),
   toJSON: skipped('repeats the properties above'),
 });
 

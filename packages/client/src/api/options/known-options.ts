@@ -6,6 +6,7 @@ import type { WatchOptions } from '../watch.ts';
 import { CALL_OPTIONS, type ForceOptions, type RevokeOptions } from './call-options.ts';
 import type { ConnectOptions } from './connect-options.ts';
 import type { CronJobOptions } from './cron-job-options.ts';
+import type { EachOptions } from './each-options.ts';
 import type { AcquireLockOptions, OnceOptions } from './lock-options.ts';
 import { checkNames, type Kind, type Kinds, type OuterCall } from './option-names.ts';
 import type {
@@ -21,6 +22,7 @@ type Call =
   | 'once'
   | 'cronJob'
   | 'schedule'
+  | 'each'
   | 'forgetSchedule'
   | 'pauseSchedule'
   | 'resumeSchedule'
@@ -92,6 +94,7 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   once: ONCE,
   cronJob: { ...ONCE, skipIfRunning: 'flag' } satisfies Kinds<CronJobOptions>,
   schedule: { timeZone: 'any', catchUp: 'any', onError: 'any', maxHold: 'any' } satisfies Kinds<ScheduleOptions>,
+  each: { id: 'any', concurrency: 'any', key: 'any', keep: 'any' } satisfies Kinds<EachOptions<unknown>>,
   forgetSchedule: { wait: 'any', signal: 'any' } satisfies Kinds<ForgetScheduleOptions>,
   pauseSchedule: { for: 'any', wait: 'any', signal: 'any', metadata: 'any' } satisfies Kinds<PauseScheduleOptions>,
   resumeSchedule: { wait: 'any', signal: 'any', metadata: 'any' } satisfies Kinds<ResumeScheduleOptions>,

@@ -135,7 +135,7 @@ export function checkWait(wait: Duration): number {
   return checkDuration(wait, '`wait`', 0, LIMITS.maxDurationMs, ', or Infinity');
 }
 
-export function checkJobKey(call: 'once' | 'cronJob', key: unknown): void {
+export function checkJobKey(call: 'once' | 'cronJob' | 'each', key: unknown): void {
   if (typeof key === 'string') return;
   if (key === undefined || key === null)
     throw invalid(`${call}(name, { key }, body) needs a \`key\`, like { key: '2026-01-31' }`);

@@ -104,8 +104,11 @@ export interface ResumeScheduleOptions {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
 }
 
-/** The argument of a scheduled function: the schedule's lock, and the instant for which this run was scheduled. */
-export type Tick = HeldLock & { readonly scheduledAt: Date };
+/** The argument of a scheduled function: the schedule's lock, with the time of this tick and `each`. */
+export type Tick = HeldLock & {
+  /** The time for which this run was scheduled. A resumed or late run has the same. */
+  readonly scheduledAt: Date;
+};
 
 /** The result of `schedule`. */
 export interface ScheduledJob {

@@ -10,6 +10,8 @@ import type { CallOptions } from '../options/call-options.ts';
 import type { ScheduleSettings } from '../options/schedule-options.ts';
 import { withRunSpan } from '../spans.ts';
 import { startWork } from '../unawaited-work.ts';
+import type { TickRun } from './batch.ts';
+import { Steps } from './steps.ts';
 
 /** The parts of the client that `schedule` uses. */
 export interface ScheduleParts extends ClientParts {
@@ -31,8 +33,7 @@ export interface RunResult extends Pick<RanMessage, 'outcome' | 'error' | 'durat
   readonly value: unknown;
 }
 
-interface Run {
-  readonly scheduledAt: number;
+interface Run extends Pick<TickRun, 'scheduledAt' | 'next' | 'isRepeat'> {
   readonly isRunNow: boolean;
   /** Called at `maxHold`, just before the signal aborts. */
   readonly onLimit?: () => void;
@@ -68,12 +69,14 @@ async function callFunction(schedule: Schedule, lock: HeldLock, run: Run): Promi
   let outcome: RunResult['outcome'] = 'succeeded';
   let value: unknown;
   let error: unknown;
+  const job = { call: 'schedule', key: iso(run.scheduledAt) } as const;
   try {
     if (shutdown.hasBegun) throw closedError('not-applied');
     lock.assertHeld();
-    const tick = Object.assign(lock, { scheduledAt: dateOf(run.scheduledAt) });
-    value = await sections.jobs.run({ call: 'schedule', key: tick.scheduledAt.toISOString() }, [], lock, () => {
-      const work = Promise.resolve(startWork('schedule', body, tick));
+    const steps = new Steps({ schedule, tick: lock, ...run });
+    const tick = Object.assign(lock, { scheduledAt: dateOf(run.scheduledAt), each: steps.each });
+    value = await sections.jobs.run(job, [], lock, () => {
+      const work = steps.around(() => startWork('schedule', body, tick));
       const abandon = (): void => {
         sections.abandon(lock, work);
         hold.signal.throwIfAborted();
@@ -86,7 +89,8 @@ async function callFunction(schedule: Schedule, lock: HeldLock, run: Run): Promi
     // `lock.signal` would count as a read by the application, and interrupt the jobs that still run inside the tick.
     // The overtime only postpones the abort, and must not turn a handover into a failure.
     const isStopped = hold.signal.aborted || shutdown.isInOvertime;
-    outcome = isStopped || (shutdown.hasBegun && isOfClose(thrown)) ? 'interrupted' : 'failed';
+    outcome = isStopped || (shutdown.hasBegun && mayBeOfClose(thrown)) ? 'interrupted' : 'failed';
+    if (shutdown.isInOvertime && !hold.signal.aborted) sections.jobs.warnings.tickThrewInOvertime(lock, job, thrown);
   }
   hasEnded = true;
   cancelAlarm?.();
@@ -105,7 +109,7 @@ async function callFunction(schedule: Schedule, lock: HeldLock, run: Run): Promi
 }
 
 /** Whether `close()` can cause this error in a scheduled function whose own signal has not aborted. */
-function isOfClose(error: unknown): boolean {
+function mayBeOfClose(error: unknown): boolean {
   return error instanceof LockdError && (error.code === 'LOCKD_CLOSED' || error.code === 'LOCKD_LOST');
 }
 

@@ -1,0 +1,273 @@
+import { Deferred } from '../../errors/deferred.ts';
+import { finalError, invalid, LockdError, lossBehind, ofLock } from '../../errors/errors.ts';
+import { MAX_ITEMS_SHOWN, shortList, warnOfError } from '../../errors/warnings.ts';
+import type { Hold } from '../../locks/hold.ts';
+import { LIMITS, thrownText, warn } from '../../protocol/index.ts';
+import { dateOf } from '../../time/clock.ts';
+import { HeldLock } from '../held-lock.ts';
+import { runOnce } from '../once.ts';
+import { checkName } from '../options/checks.ts';
+import { checkId, type EachResult, type EachSettings } from '../options/each-options.ts';
+import { startItem } from '../unawaited-work.ts';
+import { idempotencyKeyOf } from './idempotency-key.ts';
+import { DAY_MS, MINUTE_MS } from './plan.ts';
+import type { Schedule } from './run.ts';
+
+/** A list that queries again for unfinished rows would never end if one row keeps failing. */
+const MAX_BAD_IDS_IN_A_ROW = 1000;
+
+/** One run of a scheduled function. */
+export interface TickRun {
+  readonly schedule: Schedule;
+  readonly tick: HeldLock;
+  readonly scheduledAt: number;
+  /** The time of the next tick. */
+  readonly next: number;
+  /** Whether an earlier run of this tick may have finished items. */
+  readonly isRepeat: boolean;
+}
+
+type AnyIterator = Iterator<unknown> | AsyncIterator<unknown>;
+
+/** The iterators and streams that a batch has used. Read again, they would yield nothing. */
+const usedLists = new WeakSet<object>();
+
+/** One call of `each`: a loop of jobs that the SDK owns, so that it can stop between two items. */
+export class Batch {
+  readonly #run: TickRun;
+  readonly #settings: EachSettings;
+  readonly #seen: Set<string>;
+  /** The tick's hold. `tick.signal` would count as a read, and items that outlast the drain could not be recorded. */
+  readonly #hold: Hold;
+  /** The name of each item's lock begins with this. */
+  readonly #name: string;
+  readonly #key: string;
+  readonly #keepMs: number;
+  readonly #result = { ran: 0, skipped: 0 };
+  readonly #failures: { readonly label: string; readonly error: unknown }[] = [];
+  #failureCount = 0;
+  #pulledCount = 0;
+  #badIdCount = 0;
+  #runningCount = 0;
+  #onItemEnd: Deferred<void> | undefined;
+  /** Whether an item was neither run nor skipped, or the list was not read to its end. */
+  #isIncomplete = false;
+  /** An error that would affect every item. */
+  #fatal: { readonly error: unknown } | undefined;
+
+  constructor(run: TickRun, settings: EachSettings, seen: Set<string>) {
+    this.#run = run;
+    this.#settings = settings;
+    this.#seen = seen;
+    this.#hold = HeldLock.holdOf(run.tick);
+    this.#name = `${run.schedule.name}/each/${settings.step}`;
+    checkName(`${run.tick.prefix}${this.#name}/0`, 'the name of a step, with that of its schedule,');
+    this.#key = settings.key ?? this.#tickText;
+    this.#keepMs = settings.keepMs ?? defaultKeepMs(run.next - run.scheduledAt);
+  }
+
+  /** Starts no further item, and makes the call reject with `error`. */
+  end(error: unknown): void {
+    this.#fatal ??= { error };
+    this.#isIncomplete = true;
+  }
+
+  async run(): Promise<EachResult> {
+    // A parallel call that follows at once must end this one before its first item.
+    await undefined;
+    try {
+      await this.#pullAll(this.#open());
+    } catch (error) {
+      this.#isIncomplete = true;
+      if (!this.#isStopping || lossBehind(error, this.#hold.closedLoss()) === undefined)
+        this.#fail(`the list of ${JSON.stringify(this.#name)}`, error);
+    }
+    await this.#untilFewerThan(1);
+    if (!this.#isIncomplete && this.#failureCount === 0) return this.#result;
+    // The shutdown may have caused the failures, so they too are left to the next run.
+    if (this.#isStopping) return await this.#interrupt();
+    throw this.#fatal === undefined ? this.#aggregateError() : this.#fatal.error;
+  }
+
+  get #isStopping(): boolean {
+    return this.#run.schedule.shutdown.hasBegun || this.#hold.signal.aborted || !this.#hold.isHeld();
+  }
+
+  get #tickText(): string {
+    return dateOf(this.#run.scheduledAt).toISOString();
+  }
+
+  #open(): AnyIterator {
+    const { items } = this.#settings;
+    const iterator = Symbol.asyncIterator in items ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
+    const list = isCursor(items) ? items : iterator;
+    if (usedLists.has(list))
+      this.end(
+        invalid(
+          `the list of ${JSON.stringify(this.#name)} is an iterator or a stream that an earlier \`each\` has used: create a new one for each call, inside the scheduled function`,
+        ),
+      );
+    usedLists.add(list);
+    return iterator;
+  }
+
+  async #pullAll(iterator: AnyIterator): Promise<void> {
+    const enclosing = this.#run.schedule.sections.jobs.enclosing().map(HeldLock.holdOf);
+    while (this.#fatal === undefined && !this.#isStopping) {
+      const next = await iterator.next();
+      if (next.done === true) return;
+      this.#pulledCount += 1;
+      this.#runningCount += 1;
+      void this.#runItem(next.value, this.#pulledCount, enclosing);
+      await this.#untilFewerThan(this.#settings.concurrency);
+    }
+    this.#isIncomplete = true;
+    // The running items may still use the iterator's connection.
+    await this.#untilFewerThan(1);
+    await iterator.return?.();
+  }
+
+  async #untilFewerThan(count: number): Promise<void> {
+    while (this.#runningCount >= count) {
+      this.#onItemEnd = new Deferred<void>();
+      await this.#onItemEnd.promise;
+    }
+  }
+
+  async #runItem(item: unknown, position: number, enclosing: readonly Hold[]): Promise<void> {
+    let label = `item number ${position} of ${JSON.stringify(this.#name)}`;
+    try {
+      const id = checkId(this.#settings.id(item));
+      const name = `${this.#name}/${id}`;
+      const fullName = `${this.#run.tick.prefix}${name}`;
+      checkName(fullName, 'an ID, with the names of its schedule and step,');
+      label = JSON.stringify(name);
+      const idempotencyKey = await idempotencyKeyOf(fullName, this.#key);
+      if (this.#seen.has(idempotencyKey))
+        throw invalid(
+          'this ID has already occurred in this step: give each item its own `id`, and each step its own name',
+        );
+      this.#seen.add(idempotencyKey);
+      this.#badIdCount = 0;
+      await this.#runJob({ item, name, label, idempotencyKey }, enclosing);
+    } catch (error) {
+      this.#fail(label, error);
+      if (++this.#badIdCount >= MAX_BAD_IDS_IN_A_ROW)
+        this.end(
+          invalid(
+            `${MAX_BAD_IDS_IN_A_ROW} items in a row of ${JSON.stringify(this.#name)} had a duplicate or invalid ID, so its list was ended: read each row once, by key or with a cursor. The last error: ${thrownText(error)}`,
+          ),
+        );
+      // Nothing else has waited for the event loop.
+      await this.#run.schedule.core.timers.endOfTurn();
+    }
+    this.#runningCount -= 1;
+    this.#onItemEnd?.resolve();
+  }
+
+  /** Never rejects. */
+  async #runJob({ item, name, label, idempotencyKey }: Job, enclosing: readonly Hold[]): Promise<void> {
+    const { schedule } = this.#run;
+    let stage = 'waiting' as 'waiting' | 'running' | 'returned';
+    const body = async (lock: HeldLock): Promise<unknown> => {
+      this.#checkStart(enclosing);
+      stage = 'running';
+      try {
+        const value = await startItem(this.#settings.body, item, Object.assign(lock, { idempotencyKey }));
+        stage = 'returned';
+        return value;
+      } catch (error) {
+        // During `close()`, `BatchWarnings` reports the jobs that are not recorded.
+        this.#fail(label, error, schedule.shutdown.hasBegun);
+        throw error;
+      }
+    };
+    try {
+      const { ran } = await runOnce(schedule, 'each', name, { key: this.#key, keep: this.#keepMs }, body);
+      this.#result[ran ? 'ran' : 'skipped'] += 1;
+    } catch (error) {
+      if (stage === 'returned') this.#notRecorded(label, error);
+      else if (stage === 'waiting') this.#notStarted(label, error);
+    }
+  }
+
+  /** Throws if an item that has its lock, and no record, must not start. */
+  #checkStart(enclosing: readonly Hold[]): void {
+    const { schedule, tick, scheduledAt, isRepeat } = this.#run;
+    tick.assertHeld();
+    for (const hold of enclosing) {
+      const loss = hold.hasBody ? hold.loss() : undefined;
+      if (loss !== undefined) throw loss;
+    }
+    if (!isRepeat || schedule.core.timers.now().wallMs < scheduledAt + this.#keepMs) return;
+    const message = `the tick ${this.#tickText} is older than the \`keep\` of ${JSON.stringify(this.#name)}, so the records of its finished items may have expired, and it does not continue. Give \`each\` a longer \`keep\`, but first check which items have run: a retry of this tick can then repeat them`;
+    throw ofLock(schedule.name, finalError('LOCKD_WAIT_TIMEOUT', message));
+  }
+
+  #notStarted(label: string, error: unknown): void {
+    // Only this item's lock is taken, as by an abandoned run that hangs in it.
+    const isBusy = error instanceof LockdError && error.code === 'LOCKD_WAIT_TIMEOUT' && error.retryable;
+    if (isBusy) this.#fail(label, error);
+    else this.end(error);
+  }
+
+  #notRecorded(label: string, error: unknown): void {
+    const { core, shutdown } = this.#run.schedule;
+    this.#fail(label, error, true);
+    if (shutdown.hasBegun) return;
+    const message = `${label} (${this.#key}) has run, but is not recorded, because ${thrownText(error)}. It may run again: pass its \`idempotencyKey\` on`;
+    warn('LOCKD_RESULT_UNRECORDED', message, { clock: core.timers.warningClock, subject: this.#name, label });
+  }
+
+  #fail(label: string, error: unknown, isReported = false): void {
+    if (this.#failureCount++ < MAX_ITEMS_SHOWN) this.#failures.push({ label, error });
+    if (isReported) return;
+    const event = { clock: this.#run.schedule.core.timers.warningClock, subject: this.#name, label };
+    warnOfError(`${label} (${this.#key}) has failed`, error, event);
+  }
+
+  #aggregateError(): AggregateError {
+    const errors = this.#failures.map(({ error }) => error);
+    const labels = shortList(
+      this.#failures.map(({ label }) => label),
+      this.#failureCount,
+    );
+    const count = this.#failureCount === 1 ? '1 error' : `${this.#failureCount} errors`;
+    const rest = this.#isIncomplete ? '. It did not reach the end of its list' : '';
+    return new AggregateError(errors, `\`each\` had ${count}, in ${labels}${rest}`, {
+      cause: errors[0],
+    });
+  }
+
+  /** Aborts the tick's signal, and rejects with its reason. */
+  async #interrupt(): Promise<never> {
+    const hold = this.#hold;
+    const { signal } = hold;
+    if (!signal.aborted) this.#run.tick.assertHeld();
+    // The rejection counts as a read of the signal, so that no job around or after a `catch` is recorded as done.
+    if (this.#run.schedule.holding.isKnown) hold.isSignalGiven = true;
+    // Without async context tracking, an early abort would have to interrupt every job of the client.
+    else if (hold.isSignalGiven && !signal.aborted)
+      await new Promise((resolve) => signal.addEventListener('abort', resolve));
+    if (!signal.aborted) hold.askToStop();
+    throw signal.reason;
+  }
+}
+
+interface Job {
+  readonly item: unknown;
+  readonly name: string;
+  /** Identifies the item in messages. */
+  readonly label: string;
+  readonly idempotencyKey: string;
+}
+
+/** `runNow()` can retry a tick until the next one. The rest is for a late resume. */
+function defaultKeepMs(intervalMs: number): number {
+  return Math.min(intervalMs + Math.min(Math.max(100 * intervalMs, 2 * MINUTE_MS), DAY_MS), LIMITS.maxKeepMs);
+}
+
+/** Whether the list has its own position, as an iterator or a stream does, so that a new iterator continues it. */
+function isCursor(items: object): boolean {
+  return ['next', 'read', 'getReader'].some((method) => typeof Reflect.get(items, method) === 'function');
+}
