@@ -97,7 +97,7 @@ export class BatchWarnings {
     this.#nameRunning([...this.#unnamed]);
   }
 
-  /** Called when an item cannot be recorded, because it has thrown or was interrupted. */
+  /** Called when an item cannot be recorded. `error` is its interruption, or else what it has thrown. */
   failed(item: Item, error: unknown): void {
     if (!this.isClosing(item)) return;
     const { owner, lock, run } = item;

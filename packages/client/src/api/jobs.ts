@@ -1,6 +1,6 @@
 import { offAbort, onAbort } from '../errors/abort-relay.ts';
 import { Deferred } from '../errors/deferred.ts';
-import { closedError, isOfClose, type LockLost, lossBehind } from '../errors/errors.ts';
+import { closedError, isOfClose, type LockLost } from '../errors/errors.ts';
 import type { Hold } from '../locks/hold.ts';
 import type { BatchWarnings } from './batch-warnings.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
@@ -189,8 +189,7 @@ export class Jobs {
     } catch (error) {
       const interruption = this.#interruption(job, own, outer);
       if (call === 'cronJob' && [error, interruption].some(isOfClose)) this.results.interruptedCronJob(lock, run);
-      if (item !== undefined && !this.results.has(lock))
-        this.warnings.failed(item, lossBehind(error, interruption) ?? error);
+      if (item !== undefined && !this.results.has(lock)) this.warnings.failed(item, interruption ?? error);
       throw error;
     } finally {
       own.work = 'ended';

@@ -108,6 +108,13 @@ test('a tick of two instances is one trace, and so is runNow() in a request', as
   expect(ended).toEqual([...trace, ...trace]);
 });
 
+test('each item of `each` has a span in the trace of its run', async () => {
+  const { cluster, client, ended, schedule } = await setUpTracing();
+  schedule(client, DAILY, ({ each }) => each('send', [7], { id: String }, nothing));
+  await cluster.advance('3s');
+  expect(ended).toEqual(['lockd run job > lockd wait: job/each/send/7 granted', 'lockd run job: job succeeded']);
+});
+
 test.each<[string, (tick: Tick) => unknown, number?]>([
   ['failed 2 RangeError', () => Promise.reject(new RangeError('private'))],
   ['failed 2 23505', () => Promise.reject(Object.assign(new Error('private'), { code: '23505' }))],

@@ -74,7 +74,7 @@ export class Batch {
 
   async run(): Promise<EachResult> {
     // A parallel call that follows at once must end this one before its first item.
-    await undefined;
+    await Promise.resolve();
     try {
       await this.#pullAll(this.#open());
     } catch (error) {
