@@ -10,11 +10,25 @@ import type { Instant } from '../time/clock.ts';
 import { MIN_LEASE_MS } from '../time/lease-clock.ts';
 import { type CallOptions, checkCallOptions } from './options/call-options.ts';
 import { checkDuration, shown } from './options/checks.ts';
-import type { Each } from './options/each-options.ts';
+import type { EachOptions, EachResult } from './options/each-options.ts';
 import { lossesFirst } from './public-calls.ts';
 
 /** The function that `withLock` runs while it holds the lock. */
 export type LockBody<Value> = (lock: HeldLock) => Value | PromiseLike<Value>;
+
+/** The lock under which an item of `tick.each` runs. */
+export type EachLock = HeldLock & {
+  /** A UUID that is the same whenever this item runs for this `key`. Pass it to payment and mail APIs. */
+  readonly idempotencyKey: string;
+};
+
+/** The type of `tick.each`. */
+export type Each = <Item>(
+  step: string,
+  items: Iterable<Item> | AsyncIterable<Item>,
+  options: EachOptions<Item>,
+  body: (item: Item, lock: EachLock) => unknown,
+) => Promise<EachResult>;
 
 export type LockState = 'held' | 'suspect' | 'lost' | 'released';
 

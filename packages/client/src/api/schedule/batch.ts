@@ -4,21 +4,22 @@ import { MAX_ITEMS_SHOWN, shortList, warnOfError } from '../../errors/warnings.t
 import type { Hold } from '../../locks/hold.ts';
 import { LIMITS, thrownText, warn } from '../../protocol/index.ts';
 import { dateOf } from '../../time/clock.ts';
+import type { ClientParts } from '../acquiring.ts';
 import { HeldLock } from '../held-lock.ts';
 import { runOnce } from '../once.ts';
 import { checkName } from '../options/checks.ts';
-import { checkId, type EachResult, type EachSettings } from '../options/each-options.ts';
+import type { EachResult } from '../options/each-options.ts';
 import { startItem } from '../unawaited-work.ts';
+import { checkId, type EachSettings } from './each-arguments.ts';
 import { idempotencyKeyOf } from './idempotency-key.ts';
 import { DAY_MS, MINUTE_MS } from './plan.ts';
-import type { Schedule } from './run.ts';
 
 /** A list that queries again for unfinished rows would never end if one row keeps failing. */
 const MAX_BAD_IDS_IN_A_ROW = 1000;
 
 /** One run of a scheduled function. */
 export interface TickRun {
-  readonly schedule: Schedule;
+  readonly schedule: ClientParts & { readonly name: string };
   readonly tick: HeldLock;
   readonly scheduledAt: number;
   /** The time of the next tick. */

@@ -1,7 +1,9 @@
 import { rejection } from '../../errors/deferred.ts';
 import { invalid } from '../../errors/errors.ts';
-import { type Each, type EachResult, eachSettingsOf } from '../options/each-options.ts';
+import type { Each } from '../held-lock.ts';
+import type { EachResult } from '../options/each-options.ts';
 import { Batch, type TickRun } from './batch.ts';
+import { eachSettingsOf } from './each-arguments.ts';
 
 /** The calls of `each` in one run of a tick. The tick must not succeed unless all of them have. */
 export class Steps {

@@ -1,0 +1,63 @@
+/** Validates the arguments of `tick.each`, and the IDs of its items. */
+import { invalid } from '../../errors/errors.ts';
+import type { EachLock } from '../held-lock.ts';
+import { checkName, shown } from '../options/checks.ts';
+import type { EachOptions } from '../options/each-options.ts';
+import { checkOptions } from '../options/known-options.ts';
+import { checkJobKey, checkKeep } from '../options/lock-options.ts';
+
+export interface EachSettings {
+  readonly step: string;
+  readonly items: Iterable<unknown> | AsyncIterable<unknown>;
+  readonly id: (item: unknown) => unknown;
+  readonly concurrency: number;
+  readonly key: string | undefined;
+  readonly keepMs: number | undefined;
+  readonly body: (item: unknown, lock: EachLock) => unknown;
+}
+
+const USAGE = "as in each('send', customers, { id: (customer) => customer.id }, fn)";
+
+/** Throws LOCKD_INVALID. */
+export function eachSettingsOf([step, items, options, body]: readonly unknown[]): EachSettings {
+  if (typeof step !== 'string' || !/^[^/]+$/.test(step))
+    throw invalid(`\`each\` needs the name of its step first, without "/", ${USAGE}`);
+  checkItems(items);
+  if (typeof options !== 'object' || options === null || typeof body !== 'function')
+    throw invalid(`\`each\` needs options with \`id\`, and then a function, ${USAGE}`);
+  checkOptions('each', options, true);
+  const { id, concurrency = 1, key, keep }: Partial<EachOptions<unknown>> = options;
+  if (typeof id !== 'function') throw invalid(`\`id\` must be a function that returns an item's ID, ${USAGE}`);
+  if (!Number.isSafeInteger(concurrency) || concurrency < 1)
+    throw invalid(`\`concurrency\` must be a positive integer, such as 10, not ${shown(concurrency)}`);
+  if (key !== undefined) {
+    if (key === null) throw invalid("`key` must be a string, such as '2027-01', or be left out");
+    checkJobKey('each', key);
+    checkName(key, '`key`');
+    if (keep === undefined)
+      throw invalid("`key` needs a `keep` that outlasts its period, as in { key: '2027-01', keep: '62d' }");
+  }
+  const keepMs = keep === undefined ? undefined : checkKeep(keep);
+  return { step, items, id, concurrency, key, keepMs, body: body as EachSettings['body'] };
+}
+
+function checkItems(items: unknown): asserts items is EachSettings['items'] {
+  const isObject = typeof items === 'object' && items !== null;
+  if (isObject && (Symbol.iterator in items || Symbol.asyncIterator in items)) return;
+  let fault = shown(items);
+  if (typeof items === 'function') fault = 'a function: call it';
+  else if (isObject)
+    fault = 'then' in items ? 'a promise: await it' : 'an object: pass the list in it, such as `result.rows`';
+  throw invalid(`\`each\` needs an array, an iterable or an async iterable as its second argument, not ${fault}`);
+}
+
+/** Returns what `id` has returned as a string. Throws LOCKD_INVALID. */
+export function checkId(id: unknown): string {
+  if ((typeof id === 'string' && id !== '') || typeof id === 'bigint' || Number.isSafeInteger(id)) return String(id);
+  // `String` would give most objects one ID, and a date an ID that depends on the time zone.
+  const fault =
+    typeof id === 'object' && id !== null
+      ? 'an object: convert it, as with objectId.toString() or date.toISOString()'
+      : `${shown(id)}: return the item's primary key`;
+  throw invalid(`\`id\` must return a non-empty string or a safe integer, not ${fault}`);
+}
