@@ -17,11 +17,12 @@ const FETCHES = [
   String.raw`"(?:lockd|@lockd/\w+)": "(?:[\d^~*>]|latest)`,
 ];
 const FETCH = new RegExp(FETCHES.join('|'));
+const WARNING = '`npm install lockd` does not install this project';
 
 test('no page, message, manifest or deploy file has a command that could fetch another author’s package', () => {
   const found = [...readRepository()]
     .filter(([path]) => path !== 'test/registry-names.test.ts')
-    .flatMap(([path, text]) => FETCH.exec(text)?.map((command) => `${path}: ${command}`) ?? []);
+    .flatMap(([path, text]) => FETCH.exec(text.replaceAll(WARNING, ''))?.map((command) => `${path}: ${command}`) ?? []);
   expect(found).toEqual([]);
 });
 

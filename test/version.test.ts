@@ -57,7 +57,8 @@ function releasesBefore(version: string, changelog: string): string[] {
 }
 
 test('every earlier release is kept for the tests of upgrades, types and data', () => {
-  const releases = releasesBefore(manifest.version, repository.get('CHANGELOG.md') ?? '');
+  const changelog = ['CHANGELOG.md', 'CHANGELOG-EARLIER.md'].map((page) => repository.get(page)).join('\n');
+  const releases = releasesBefore(manifest.version, changelog);
   const isKept = (release: string): boolean => {
     const isIn = (folder: string): boolean => existsSync(new URL(`../${folder}/${release}.tar.gz`, import.meta.url));
     const hasCode = release in commits || isIn('jepsen-style-tests/releases');

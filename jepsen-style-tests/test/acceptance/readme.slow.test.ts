@@ -154,10 +154,13 @@ describe('the README and the guides, as written', () => {
 
   test('the example tests in docs/guides/testing.md pass as written', async () => {
     const file = join(ROOT, `packages/lockd/try-${process.pid}.test.mjs`);
-    writeFileSync(file, block(readPage('docs/guides/testing.md'), 'js', 'testCluster'));
+    const page = readPage('docs/guides/testing.md');
+    writeFileSync(file, block(page, 'js', 'testCluster'));
     try {
       const { stdout } = await execute(process.execPath, ['--test-reporter=tap', file]);
       expect(stdout).toMatch(/^# pass 2$/m);
+      writeFileSync(file, block(page, 'js', 'remind'));
+      await execute(process.execPath, [file]);
     } finally {
       rmSync(file);
     }

@@ -126,6 +126,50 @@ test.each([
   expect((await clients[0].listSchedules()).filter(({ state }) => state === 'failed')).toHaveLength(failedCount);
 });
 
+test('the recipe for parallel work keeps the lock until its last branch has ended, and then throws', async () => {
+  await using cluster = await testCluster();
+  const [locks, other] = await twoClients(cluster);
+  const events: string[] = [];
+  const save = async (table: string) => {
+    if (table === 'orders') throw new Error('failed');
+    await cluster.sleep(100);
+    events.push('saved');
+  };
+  const result = run('Promise.allSettled([save', { locks, save }).catch(String);
+  await cluster.advance(10);
+  await cluster.advanceUntil(other.withLock('import', () => events.push('next holder')));
+  expect([events, await result]).toEqual([['saved', 'next holder'], 'Error: failed']);
+});
+
+test('the Express recipe runs one request for a seat at a time', async () => {
+  await using cluster = await testCluster();
+  const events: unknown[] = [];
+  const save = () => (events.push('start'), cluster.sleep(100).then(() => events.push('end')));
+  const post = (_: string, route: (...args: unknown[]) => void) =>
+    [1, 2].map(() => route({ params: { id: 7 } }, { sendStatus() {} }, (error: unknown) => events.push(error)));
+  await run("app.post('/seats/:id', (request, response, next)", {
+    locks: await cluster.connect(),
+    app: { post },
+    save,
+  });
+  await cluster.advance('1s');
+  expect(events).toEqual(['start', 'end', 'start', 'end']);
+});
+
+test('the recipe for a status 429 causes one refusal for each permit, and then serves every caller', async () => {
+  await using cluster = await testCluster();
+  const openAtMs = cluster.date.getTime() + 5000;
+  let refusals = 0;
+  const fetch = async () =>
+    cluster.date.getTime() >= openAtMs
+      ? new Response()
+      : (refusals++, new Response(null, { status: 429, headers: { 'retry-after': '5' } }));
+  const globals = { locks: await cluster.connect(), fetch, sleep: (ms: number) => cluster.sleep(ms) };
+  const call = await run<() => Promise<Response>>('callPartner', globals, 'callPartner');
+  const responses = await cluster.advanceUntil(Promise.all(Array.from({ length: 30 }, call)));
+  expect([refusals, responses.filter(({ ok }) => ok).length]).toEqual([10, 30]);
+});
+
 test('the stream recipe holds the lock while it is read, and releases it if the reader stops early', async () => {
   await using cluster = await testCluster();
   const db = { rows: () => [1, 2, 3] };
