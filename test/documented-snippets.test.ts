@@ -39,6 +39,8 @@ declare function save(...values: any[]): Promise<void>;
 declare function sendInvoices(...values: any[]): Promise<void>;
 declare function invoicesOnce(scheduledAt: Date): Promise<void>;
 declare function sendInvoice(customer: any): Promise<void>;
+declare function sendDigest(user: any): Promise<void>;
+declare function sendSummary(count: number): Promise<void>;
 declare function sendReceipt(...values: any[]): Promise<void>;
 declare function activeCustomers(): AsyncIterable<{ id: number; amount: number }>;
 declare function work(): Promise<void>;

@@ -1,11 +1,9 @@
 import { isOfClose, LockLost } from '../errors/errors.ts';
-import { MAX_ITEMS_SHOWN, shortList } from '../errors/warnings.ts';
-import { shortened, thrownText } from '../protocol/index.ts';
+import { errorText, MAX_ITEMS_SHOWN, shortList } from '../errors/warnings.ts';
 import type { WarningClock } from '../protocol/warn.ts';
 import { HeldLock } from './held-lock.ts';
 import { type JobResults, type JobRun, labelOf } from './job-results.ts';
 
-const MAX_ERROR_LENGTH = 500;
 const USE_EACH = 'If it is part of that job, run it with `tick.each`';
 
 /**
@@ -72,6 +70,10 @@ export class BatchWarnings {
     if (this.#ticks.has(tick)) this.#ticks.set(tick, { usesEach: true });
   }
 
+  usesEach(tick: HeldLock): boolean {
+    return this.#ticks.get(tick)?.usesEach === true;
+  }
+
   ended(item: Item): void {
     item.owner.#unnamed.delete(item);
     item.owner.#eachLocks.delete(item.lock);
@@ -102,7 +104,9 @@ export class BatchWarnings {
     if (!this.isClosing(item)) return;
     const { owner, lock, run } = item;
     const cure =
-      error instanceof LockLost ? 'Make it safe to repeat' : 'Close what it uses, such as your database, after lockd';
+      error instanceof LockLost
+        ? 'Make it safe to repeat'
+        : 'If you have closed its database or queue, close that after lockd';
     if (!isOfClose(error)) owner.#reportError(labelOf(lock, run), error, cure);
     else if (owner.#unnamed.has(item)) owner.#reportInterrupted([item]);
   }
@@ -160,8 +164,7 @@ export class BatchWarnings {
   }
 
   #reportError(label: string, error: unknown, cure: string): void {
-    const text = shortened(thrownText(error), MAX_ERROR_LENGTH);
-    const message = `${label} has failed during close(), so it may run again: ${text}. ${cure}`;
+    const message = `${label} has failed during close(), so it may run again: ${errorText(error)}. ${cure}`;
     this.#results.warn('LOCKD_RESULT_UNRECORDED', message, 'failed items', label);
   }
 

@@ -9,6 +9,11 @@ import { CRON_JOB_CURE } from './job-results.ts';
 /** An operation that has been unanswered for less time may simply be on its way. */
 const MIN_SILENCE_MS = 1000;
 
+const CURE =
+  "Stop the work when its lock's `signal` aborts, in a loop by checking it before each item, or give close() a longer `drain`. For a slow cleanup, raise `releaseTimeout`";
+/** Reading a signal would shorten the time for an item. */
+const EACH_CURE = 'Give close() a longer `drain`, or shorten the work, such as an item of `each` or a read of its list';
+
 export interface UnfinishedWork {
   /** For `onReleaseError`. */
   readonly message: string;
@@ -46,8 +51,7 @@ export function unfinishedWork(core: ClientCore, sections: CriticalSections, wai
   const cures = [
     stopped.length > 0 && 'The tick counts as crashed, and fails after a second crash',
     isSilent && 'Stop instances one at a time, and keep the network up until close() has resolved',
-    running.length > 0 &&
-      "Stop the work when its lock's `signal` aborts, in a loop by checking it before each item, or give close() a longer `drain`. For a slow cleanup, raise `releaseTimeout`",
+    running.length > 0 && (sections.running.some((lock) => sections.jobs.warnings.usesEach(lock)) ? EACH_CURE : CURE),
     overtimeMs > 0 && `A batch has used ${overtimeMs} ms of \`releaseTimeout\` to finish its running items`,
     sections.running.some((lock) => sections.jobs.isCronJob(lock)) && CRON_JOB_CURE,
     unreleased.length > 0 && 'Release a lock from `acquire` or `tryLock` before close(), or when its `signal` aborts',

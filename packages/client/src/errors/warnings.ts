@@ -1,8 +1,14 @@
-import { thrownText, warn, warnOnce } from '../protocol/index.ts';
+import { shortened, thrownText, warn, warnOnce } from '../protocol/index.ts';
 import type { WarningClock, WarningEvent } from '../protocol/warn.ts';
 import { type LockdError, LockLost } from './errors.ts';
 
 export const MAX_ITEMS_SHOWN = 10;
+const MAX_ERROR_LENGTH = 500;
+
+/** Describes a thrown value within a sentence. */
+export function errorText(error: unknown): string {
+  return shortened(thrownText(error), MAX_ERROR_LENGTH);
+}
 
 /** Lists the first items, and counts the others. `total` includes those that the caller has not kept. */
 export function shortList(items: readonly string[], total: number = items.length): string {

@@ -3,6 +3,7 @@
  */
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { runInNewContext } from 'node:vm';
 import { type LockClient, LockdError, type ScheduledJob } from '@lockd/client';
 import { type TestCluster, testCluster } from 'lockd/testing';
@@ -282,7 +283,11 @@ describe('the batch recipes', () => {
       payments: { charge: (id: number) => effect(`charge ${id}`) },
       sendReceipt: (id: number) => effect(`receipt ${id}`),
       sendInvoice: ({ id }: { id: number }) => effect(`invoice ${id}`),
+      db: { tenants: () => [{ id: 'a' }, { id: 'b' }], users: () => [{ id: 1 }], countDigests: () => effects.length },
+      sendDigest: ({ id }: { id: string }) => effect(`digest ${id}`),
+      sendSummary: (count: number) => effect(`summary ${count}`),
       console: { log() {}, error() {} },
+      process: { on() {} },
     };
     const jumpTo = (date: string) => cluster.setDate(`2027-${date}Z`).then(() => cluster.advance('3s'));
     const start = (text: string) => run(text, globals).then(() => cluster.advance('2s'));
@@ -291,7 +296,6 @@ describe('the batch recipes', () => {
 
   test.each([
     ['LIMIT 500', 'charge 2', ['charge 1', 'charge 3', 'charge 2']],
-    ['sendReceipt', 'receipt 1', ['charge 1', 'charge 2', 'receipt 2', 'charge 3', 'receipt 3', 'receipt 1']],
     ['let failures', 'invoice 2', ['invoice 1', 'invoice 3', 'invoice 2']],
   ])('with "%s" repeat only "%s" in a retry after three weeks', async (text, failing, expected) => {
     const { effects, start, jumpTo, retry } = await shop(failing);
@@ -301,9 +305,24 @@ describe('the batch recipes', () => {
     expect(effects).toEqual(expected);
   });
 
+  test('with two actions send only the failed receipt on the next day', async () => {
+    const { effects, start, jumpTo } = await shop('receipt 3');
+    await start('sendReceipt');
+    await jumpTo('03-02T02:59:59');
+    expect(effects).toEqual([1, 2, 3].flatMap((id) => [`charge ${id}`, `receipt ${id}`]));
+  });
+
+  test('with nested lists serve every tenant despite a failure, and send one summary after the retry', async () => {
+    const { effects, start, jumpTo, retry } = await shop('digest a/1');
+    await start('usersOfAllTenants');
+    await jumpTo('03-01T05:59:59');
+    await retry().then(retry);
+    expect(effects).toEqual(['digest b/1', 'digest a/1', 'summary 2']);
+  });
+
   test('with `key` charge once a month, and retry on the next day', async () => {
     const { effects, start, jumpTo } = await shop('charge 2');
-    await start('key: month');
+    await start("each('charge', activeCustomers(), { id: (customer) => customer.id, key");
     for (const day of ['03-02', '03-31']) await jumpTo(`${day}T02:59:59`);
     expect(effects).toEqual(['charge 1', 'charge 3', 'charge 2']);
     await jumpTo('04-01T02:59:59');
@@ -317,6 +336,14 @@ describe('the batch recipes', () => {
     await retry();
     expect(effects).toEqual(['invoice 1', 'invoice 3', 'invoice 2']);
   });
+});
+
+test('the recipe for a file yields its lines, without the empty ones', async () => {
+  const path = new URL('batches.md', GUIDES);
+  const lines = await run<AsyncIterable<string>>('linesOf', { open, path }, 'linesOf(path)');
+  const read: string[] = [];
+  for await (const line of lines) read.push(line);
+  expect(read).toEqual(readFileSync(path, 'utf8').split('\n').filter(Boolean));
 });
 
 test('the helper with an optional lock takes the lock, or re-enters it', async () => {

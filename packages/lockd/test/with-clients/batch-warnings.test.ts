@@ -93,7 +93,7 @@ test('the first item that a blind loop starts after the abort is named at once',
 test('an item that fails during close() is named with its error', async () => {
   expect(await warningsOf((_, { job, sleep }) => job('a', () => sleep(300).then(fail)))).toEqual(
     like(
-      /^0.2 RESULT_UNRECORDED `once` "a" \(k\) has failed during close\(\).*: the pool has ended\. Close .* after lockd$/,
+      /^0.2 RESULT_UNRECORDED `once` "a" \(k\) has failed during close\(\).*: the pool has ended\. If .* after lockd$/,
     ),
   );
 });

@@ -257,7 +257,10 @@ describe('a deploy', () => {
     );
     await deploy({ drain: 100 });
     await cluster.advance('3s');
-    expect([sent, warnings()]).toEqual([[1], like(/^LOCKD_WORK_UNFINISHED/)]);
+    expect([sent, warnings()]).toEqual([
+      [1],
+      like(/^LOCKD_WORK_UNFINISHED .*expires\. Give close\(\) a longer `drain`, or shorten/),
+    ]);
   });
 });
 
@@ -314,7 +317,7 @@ describe('a failure', () => {
     expect(errors).toMatchObject([
       {
         name: 'AggregateError',
-        message: like(/300 errors, in "job\/each\/send\/0", .* and 290 others$/)[0],
+        message: like(/300 errors, in "job\/each\/send\/0", .* and 290 others. The first error: no VAT 0$/)[0],
         errors: range(10).map((item) => ({ message: `no VAT ${item}` })),
       },
     ]);
@@ -395,7 +398,7 @@ describe('a mistake', () => {
   const [options, body] = [{ id }, ignore];
   test.each<[unknown[], RegExp]>([
     [[[1], options, body], /name of its step first/],
-    [['a/b', [1], options, body], /without "\/"/],
+    [['a/b', [1], options, body], /"a\/b" does/],
     [['x'.repeat(600), [1], options, body], /name of a step.*512 bytes/],
     [['s', Promise.resolve([1]), options, body], /a promise: await it/],
     [['s', function* () {}, options, body], /a function: call it/],

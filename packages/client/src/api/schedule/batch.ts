@@ -1,8 +1,8 @@
 import { Deferred } from '../../errors/deferred.ts';
 import { finalError, invalid, LockdError, lossBehind, ofLock } from '../../errors/errors.ts';
-import { MAX_ITEMS_SHOWN, shortList, warnOfError } from '../../errors/warnings.ts';
+import { errorText, MAX_ITEMS_SHOWN, shortList, warnOfError } from '../../errors/warnings.ts';
 import type { Hold } from '../../locks/hold.ts';
-import { LIMITS, thrownText, warn } from '../../protocol/index.ts';
+import { LIMITS, warn } from '../../protocol/index.ts';
 import { dateOf } from '../../time/clock.ts';
 import type { ClientParts } from '../acquiring.ts';
 import { HeldLock } from '../held-lock.ts';
@@ -156,7 +156,7 @@ export class Batch {
       if (++this.#badIdCount >= MAX_BAD_IDS_IN_A_ROW)
         this.end(
           invalid(
-            `${MAX_BAD_IDS_IN_A_ROW} items in a row of ${JSON.stringify(this.#name)} had a duplicate or invalid ID, so its list was ended: read each row once, by key or with a cursor. The last error: ${thrownText(error)}`,
+            `${MAX_BAD_IDS_IN_A_ROW} items in a row of ${JSON.stringify(this.#name)} had a duplicate or invalid ID, so its list was ended: read each row once, by key or with a cursor. The last error: ${errorText(error)}`,
           ),
         );
       // Nothing else has waited for the event loop.
@@ -216,7 +216,7 @@ export class Batch {
     const { core, shutdown } = this.#run.schedule;
     this.#fail(label, error, true);
     if (shutdown.hasBegun) return;
-    const message = `${label} (${this.#key}) has run, but is not recorded, because ${thrownText(error)}. It may run again: pass its \`idempotencyKey\` on`;
+    const message = `${label} (${this.#key}) has run, but is not recorded, because ${errorText(error)}. It may run again: pass its \`idempotencyKey\` on`;
     warn('LOCKD_RESULT_UNRECORDED', message, { clock: core.timers.warningClock, subject: this.#name, label });
   }
 
@@ -234,10 +234,9 @@ export class Batch {
       this.#failureCount,
     );
     const count = this.#failureCount === 1 ? '1 error' : `${this.#failureCount} errors`;
-    const rest = this.#isIncomplete ? '. It did not reach the end of its list' : '';
-    return new AggregateError(errors, `\`each\` had ${count}, in ${labels}${rest}`, {
-      cause: errors[0],
-    });
+    const rest = this.#isIncomplete ? ', and did not reach the end of its list' : '';
+    const message = `\`each\` had ${count}, in ${labels}${rest}. The first error: ${errorText(errors[0])}`;
+    return new AggregateError(errors, message, { cause: errors[0] });
   }
 
   /** Aborts the tick's signal, and rejects with its reason. */
