@@ -34,8 +34,13 @@ const ownersByTick = new WeakMap<HeldLock, BatchWarnings>();
 export class BatchWarnings {
   readonly #results: JobResults;
   readonly #clock: WarningClock;
-  /** The running ticks. During `close()`, also those that have ended, because their workers may run on. */
-  readonly #ticks = new Map<HeldLock, { readonly usesEach: boolean }>();
+  /**
+   * The running ticks, and whether each has called `each`. During `close()`, also those that have ended, because their
+   * workers may run on.
+   */
+  readonly #ticks = new Map<HeldLock, boolean>();
+  /** The locks around an unfinished `each`. Their jobs are handed over with the tick, and have only read so far. */
+  readonly #aroundEach = new WeakSet<HeldLock>();
   /** The locks of the running items of `each`. */
   readonly #eachLocks = new Set<HeldLock>();
   /** The running items that no warning has named. */
@@ -54,7 +59,7 @@ export class BatchWarnings {
   /** Called when a job of this client starts. Returns undefined unless it is an item. */
   started(lock: HeldLock, run: JobRun, enclosing: readonly HeldLock[], isInterrupted: () => boolean): Item | undefined {
     if (run.call === 'schedule') {
-      this.#ticks.set(lock, { usesEach: false });
+      this.#ticks.set(lock, false);
       ownersByTick.set(lock, this);
     }
     const owner = this.#ownerOf(run, enclosing);
@@ -66,12 +71,22 @@ export class BatchWarnings {
     return item;
   }
 
-  eachStarted(tick: HeldLock): void {
-    if (this.#ticks.has(tick)) this.#ticks.set(tick, { usesEach: true });
+  eachStarted(tick: HeldLock, enclosing: readonly HeldLock[]): void {
+    if (this.#ticks.has(tick)) this.#ticks.set(tick, true);
+    for (const lock of enclosing) this.#aroundEach.add(lock);
+  }
+
+  eachFinished(enclosing: readonly HeldLock[]): void {
+    for (const lock of enclosing) this.#aroundEach.delete(lock);
+  }
+
+  /** Called when `each` has aborted the signal of its tick, which can be long before `close()` aborts the others. */
+  eachInterrupted(): void {
+    if (this.isClosing({ owner: this })) this.#name([...this.#unnamed].filter((item) => item.isInterrupted()));
   }
 
   usesEach(tick: HeldLock): boolean {
-    return this.#ticks.get(tick)?.usesEach === true;
+    return this.#ticks.get(tick) === true;
   }
 
   ended(item: Item): void {
@@ -103,12 +118,8 @@ export class BatchWarnings {
   failed(item: Item, error: unknown): void {
     if (!this.isClosing(item)) return;
     const { owner, lock, run } = item;
-    const cure =
-      error instanceof LockLost
-        ? 'Make it safe to repeat'
-        : 'If you have closed its database or queue, close that after lockd';
-    if (!isOfClose(error)) owner.#reportError(labelOf(lock, run), error, cure);
-    else if (owner.#unnamed.has(item)) owner.#reportInterrupted([item]);
+    if (isOfClose(error) && item.isInterrupted()) owner.#name([item]);
+    else owner.#reportError(labelOf(lock, run), error, cureOf(error));
   }
 
   /** Nothing else reports this error, and the tick is handed over while its other branches run on without an abort. */
@@ -144,23 +155,23 @@ export class BatchWarnings {
 
   #mayBeOfLoop({ place }: Item): boolean {
     if (place !== 'outside') return place === 'tick';
-    return [...this.#ticks].some(([tick, { usesEach }]) => !usesEach && HeldLock.hasBody(tick));
+    return [...this.#ticks].some(([tick, usesEach]) => !usesEach && HeldLock.hasBody(tick));
   }
 
   /** A hand-written loop may go on until the process exits. Other work is safe as long as it can be recorded. */
   #nameRunning(running: readonly Item[]): void {
-    const items = running.filter((item) => this.#mayBeOfLoop(item) || item.isInterrupted());
-    if (items.length === 0) return;
-    this.#abort = 'reported';
-    for (const item of items) this.#unnamed.delete(item);
-    this.#reportInterrupted(items);
+    if (this.#name(running.filter((item) => this.#mayBeOfLoop(item) || item.isInterrupted()))) this.#abort = 'reported';
   }
 
-  #reportInterrupted(items: readonly Item[]): void {
+  /** Warns of those items that need it, and returns whether there were any. */
+  #name(interrupted: readonly Item[]): boolean {
+    const items = interrupted.filter((item) => !this.#aroundEach.has(item.lock) && this.#unnamed.delete(item));
+    if (items.length === 0) return false;
     const labels = shortList(items.map(({ lock, run }) => labelOf(lock, run)));
     const cure = items.some((item) => this.#mayBeOfLoop(item)) ? USE_EACH : 'Give close() a `drain` that covers it';
     const message = `close() has aborted the signals while this work was running in or beside a scheduled job, so it may run again: ${labels}. ${cure}`;
     this.#results.warn('LOCKD_RESULT_UNRECORDED', message, 'interrupted items', labels);
+    return true;
   }
 
   #reportError(label: string, error: unknown, cure: string): void {
@@ -179,4 +190,11 @@ export class BatchWarnings {
       `close() did not start this work while a scheduled job was running, so it is lost unless it is called again: ${labels}. ${USE_EACH}`,
     );
   }
+}
+
+function cureOf(error: unknown): string {
+  if (error instanceof LockLost) return 'Make it safe to repeat';
+  return isOfClose(error)
+    ? 'close() accepts its calls only from the same client and async context, so use one client, and promises instead of callbacks'
+    : 'If you have closed its database or queue, close that after lockd';
 }

@@ -105,6 +105,20 @@ describe('a run', () => {
     expect([sent, errors]).toEqual([['a1', 'b1', 'a2'], []]);
   });
 
+  test('leaves the tick cloneable', async () => {
+    const { runNow } = await start((tick) => structuredClone(tick));
+    expect(await runNow()).toEqual({ scheduledAt: new Date('2027-03-01T03:00:00Z') });
+  });
+
+  test('without `each` has succeeded if close() follows two microtasks after its function', async () => {
+    const { outcome } = await start(async ({ signal }, { locks, sleep }) => {
+      await sleep(50);
+      signal.throwIfAborted();
+      queueMicrotask(() => queueMicrotask(() => queueMicrotask(() => void locks.close())));
+    });
+    expect(await outcome()).toBe('succeeded');
+  });
+
   test('goes on across a failover', async () => {
     const { cluster, sent, outcome, warnings } = await start(sendAll(range(9), { concurrency: 3 }), {
       connect: { sessionTtl: '15s' },
@@ -170,9 +184,47 @@ describe('a deploy', () => {
     ['calls `each` without its async context', (tick, instance) => outside(() => run(tick, instance))],
     ['calls `each` only during the drain', (tick, instance) => instance.sleep(500).then(() => run(tick, instance))],
   ])('hands over a tick that %s', async (_, body) => {
-    const { deploy, sent, outcome, errors } = await start(body);
+    const { deploy, sent, outcome, errors, warnings } = await start(body);
     await deploy();
-    expect([sent, await outcome(), errors]).toEqual([range(6), 'succeeded', []]);
+    expect([sent, await outcome(), errors, warnings()]).toEqual([range(6), 'succeeded', [], []]);
+  });
+
+  test('names a job beside `each` as soon as the tick is aborted, because the process may be killed', async () => {
+    const { cluster, locks, warnings } = await start((tick, own) =>
+      Promise.all([run(tick, own), own.locks.once('report', { key: 'k' }, () => own.sleep(2500))]),
+    );
+    void locks.close({ drain: '3s' });
+    await cluster.advance(200);
+    expect(warnings()).toEqual(like(/^LOCKD_RESULT_UNRECORDED .*`once` "report"/));
+  });
+
+  test('names a job around `each` that is interrupted after the list', async () => {
+    const { deploy, warnings } = await start((tick, own) =>
+      own.locks.once('month', { key: 'k' }, (lock) =>
+        sendAll([1], {}, 1)(tick, own).then(() => lock.signal.aborted || own.sleep(4000)),
+      ),
+    );
+    await deploy();
+    expect(warnings()).toEqual(like(/^LOCKD_RESULT_UNRECORDED .*`once` "month"/));
+  });
+
+  test('destroys a stream that `each` gets during the drain', async () => {
+    const stream = Readable.from(range(9));
+    const { deploy } = await start(
+      ({ each }, { isFirst, sleep }) => isFirst && sleep(500).then(() => each('send', stream, { id }, ignore)),
+    );
+    await deploy();
+    expect(stream.destroyed).toBe(true);
+  });
+
+  test('without async context interrupts no other job, although a `catch` reads the signal', async () => {
+    const { deploy, locks, cluster } = await start((tick, own) => run(tick, own).catch(() => tick.signal.aborted), {
+      connect: { trackHolding: false },
+    });
+    const webhook = locks.once('webhook', { key: 'k' }, () => cluster.sleep(2000));
+    await cluster.advance(1);
+    await deploy();
+    expect((await webhook).ran).toBe(true);
   });
 
   test('runs the item that a slow list yields during the drain, also without the async context', async () => {
@@ -237,6 +289,12 @@ describe('a deploy', () => {
       /^LOCKD_RESULT_UNRECORDED close\(\) has aborted .*"job\/each\/send\/1"/,
     ],
     [
+      'makes a call without its async context',
+      ({ each }, { send, locks }) =>
+        each('send', [1], { id }, (item) => send(item).then(() => outside(() => locks.withLock('x', ignore)))),
+      /^LOCKD_RESULT_UNRECORDED .* failed during close\(\).*the client is closed.*instead of callbacks$/,
+    ],
+    [
       'fails during close()',
       ({ each }, { send, isFirst }) =>
         each('send', [1], { id }, (item) => send(item).then(() => isFirst && Promise.reject(new Error('no pool')))),
@@ -284,6 +342,27 @@ describe('an interruption', () => {
     await cluster.advance('3s');
     expect(sent).toEqual([0]);
     expect(warnings()).toEqual(like(/^LOCKD_LOST/, /^LOCKD_RESULT_UNRECORDED "job\/each\/send\/0" .* has run, but/));
+  });
+
+  test('by an expired session gives a few lines, although fifty items then throw', async () => {
+    const { cluster, locks, cutOff, warnings } = await start(({ each }, { sleep }) =>
+      each('send', range(50), { id, concurrency: 50 }, () => sleep(2500).then(() => JSON.parse(''))),
+    );
+    cutOff(locks);
+    await cluster.advance('3s');
+    expect(warnings()).toHaveLength(4);
+  });
+
+  test('by an outage that the session survives fails no item', { tags: 'thorough' }, async () => {
+    const { cluster, locks, cutOff, sent, errors } = await start(
+      async (tick, own) => own.sleep(500).then(() => sendAll(range(2))(tick, own)),
+      { connect: { sessionTtl: '90s' } },
+    );
+    const reconnect = cutOff(locks);
+    await cluster.advance('35s');
+    reconnect();
+    await cluster.advance('15s');
+    expect([sent, errors]).toEqual([range(2), []]);
   });
 
   test('by `maxHold` records the running item, and a retry goes on after it', async () => {
@@ -439,6 +518,17 @@ describe('a mistake', () => {
     expect([sent, errors]).toMatchObject(isReusable ? [['a', 'b'], []] : [['a'], [failure]]);
   });
 
+  test('to share a generator does not end the list of its first user', async () => {
+    const items = (function* () {
+      yield* range(3);
+    })();
+    const { cluster, b, sent } = await start(sendAll(items));
+    const other = b.schedule('other', '@yearly', ({ each }) => each('send', items, { id }, ignore));
+    await expect(other.runNow()).rejects.toThrow('earlier `each` has used');
+    await cluster.advance('1s');
+    expect(sent).toEqual(range(3));
+  });
+
   test('to use the generator of an earlier tick is an error', async () => {
     const { jumpTo, errors } = await start(sendAll(range(1).values(), {}, 1));
     await jumpTo('02T02:59:59');
@@ -502,6 +592,14 @@ describe('retention', () => {
     await cluster.advance(500);
     expect(sent).toEqual([0]);
     expect(errors[0]).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT', message: like(/older than the `keep`/)[0] });
+  });
+
+  test('fails a late runNow(), although a rarer pattern has replaced that of the tick', async () => {
+    const { locks, schedule, jumpTo, cluster, sent } = await start(sendAll([1], {}, 1), { pattern: '* * * * *' });
+    const job = schedule(locks, DAILY, ({ each }) => each('send', [1, 2], { id }, (item) => sent.push(item)));
+    await jumpTo('01T05:00:00');
+    await expect(cluster.advanceUntil(job.runNow())).rejects.toThrow('older than the `keep`');
+    expect(sent).toEqual([1]);
   });
 
   test('fails a runNow() after `keep`, but not a first run that is late', async () => {

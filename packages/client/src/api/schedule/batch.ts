@@ -12,6 +12,7 @@ import type { EachResult } from '../options/each-options.ts';
 import { startItem } from '../unawaited-work.ts';
 import { checkId, type EachSettings } from './each-arguments.ts';
 import { idempotencyKeyOf } from './idempotency-key.ts';
+import { closeList, openList } from './lists.ts';
 import { DAY_MS, MINUTE_MS } from './plan.ts';
 
 /** A list that queries again for unfinished rows would never end if one row keeps failing. */
@@ -27,11 +28,6 @@ export interface TickRun {
   /** Whether an earlier run of this tick may have finished items. */
   readonly isRepeat: boolean;
 }
-
-type AnyIterator = Iterator<unknown> | AsyncIterator<unknown>;
-
-/** The iterators and streams that a batch has used. Read again, they would yield nothing. */
-const usedLists = new WeakSet<object>();
 
 /** One call of `each`: a loop of jobs that the SDK owns, so that it can stop between two items. */
 export class Batch {
@@ -74,19 +70,24 @@ export class Batch {
   }
 
   async run(): Promise<EachResult> {
+    const { jobs } = this.#run.schedule.sections;
+    const enclosing = jobs.enclosing();
+    jobs.warnings.eachStarted(this.#run.tick, enclosing);
     // A parallel call that follows at once must end this one before its first item.
     await Promise.resolve();
     try {
-      await this.#pullAll(this.#open());
+      await this.#pullAll(enclosing.map(HeldLock.holdOf));
     } catch (error) {
       this.#isIncomplete = true;
       if (!this.#isStopping || lossBehind(error, this.#hold.closedLoss()) === undefined)
         this.#fail(`the list of ${JSON.stringify(this.#name)}`, error);
     }
     await this.#untilFewerThan(1);
-    if (!this.#isIncomplete && this.#failureCount === 0) return this.#result;
+    const hasSucceeded = !this.#isIncomplete && this.#failureCount === 0;
     // The shutdown may have caused the failures, so they too are left to the next run.
-    if (this.#isStopping) return await this.#interrupt();
+    if (!hasSucceeded && this.#isStopping) return await this.#interrupt();
+    jobs.warnings.eachFinished(enclosing);
+    if (hasSucceeded) return this.#result;
     throw this.#fatal === undefined ? this.#aggregateError() : this.#fatal.error;
   }
 
@@ -98,22 +99,13 @@ export class Batch {
     return dateOf(this.#run.scheduledAt).toISOString();
   }
 
-  #open(): AnyIterator {
+  async #pullAll(enclosing: readonly Hold[]): Promise<void> {
     const { items } = this.#settings;
-    const iterator = Symbol.asyncIterator in items ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
-    const list = isCursor(items) ? items : iterator;
-    if (usedLists.has(list))
-      this.end(
-        invalid(
-          `the list of ${JSON.stringify(this.#name)} is an iterator or a stream that an earlier \`each\` has used: create a new one for each call, inside the scheduled function`,
-        ),
-      );
-    usedLists.add(list);
-    return iterator;
-  }
-
-  async #pullAll(iterator: AnyIterator): Promise<void> {
-    const enclosing = this.#run.schedule.sections.jobs.enclosing().map(HeldLock.holdOf);
+    const iterator = openList(items);
+    if (iterator === undefined) {
+      const message = `the list of ${JSON.stringify(this.#name)} is an iterator or a stream that an earlier \`each\` has used: create a new one for each call, inside the scheduled function`;
+      return this.end(invalid(message));
+    }
     while (this.#fatal === undefined && !this.#isStopping) {
       const next = await iterator.next();
       if (next.done === true) return;
@@ -125,7 +117,7 @@ export class Batch {
     this.#isIncomplete = true;
     // The running items may still use the iterator's connection.
     await this.#untilFewerThan(1);
-    await iterator.return?.();
+    await closeList(items, iterator);
   }
 
   async #untilFewerThan(count: number): Promise<void> {
@@ -167,7 +159,8 @@ export class Batch {
   }
 
   /** Never rejects. */
-  async #runJob({ item, name, label, idempotencyKey }: Job, enclosing: readonly Hold[]): Promise<void> {
+  async #runJob(job: Job, enclosing: readonly Hold[]): Promise<void> {
+    const { item, name, label, idempotencyKey } = job;
     const { schedule } = this.#run;
     let stage = 'waiting' as 'waiting' | 'running' | 'returned';
     const body = async (lock: HeldLock): Promise<unknown> => {
@@ -180,7 +173,8 @@ export class Batch {
       } catch (error) {
         // During `close()`, `BatchWarnings` reports the jobs that are not recorded.
         this.#fail(label, error, schedule.shutdown.hasBegun);
-        throw error;
+        // The schedule reports a lost session once. Any other error would add a warning for each item's lock.
+        throw (this.#hold.loss() && HeldLock.holdOf(lock).loss()) ?? error;
       }
     };
     try {
@@ -188,8 +182,17 @@ export class Batch {
       this.#result[ran ? 'ran' : 'skipped'] += 1;
     } catch (error) {
       if (stage === 'returned') this.#notRecorded(label, error);
-      else if (stage === 'waiting') this.#notStarted(label, error);
+      else if (stage === 'waiting') await this.#notStarted(job, enclosing, error);
     }
+  }
+
+  async #notStarted(job: Job, enclosing: readonly Hold[], error: unknown): Promise<void> {
+    const isTimeout = error instanceof LockdError && error.code === 'LOCKD_WAIT_TIMEOUT' && error.retryable;
+    // Only this item's lock is taken, as by an abandoned run that hangs in it.
+    if (isTimeout && error.cause === undefined) this.#fail(job.label, error);
+    // The cluster is unreachable. If that lasts, the session expires, and another run takes over.
+    else if (isTimeout && !this.#isStopping) await this.#runJob(job, enclosing);
+    else this.end(error);
   }
 
   /** Throws if an item that has its lock, and no record, must not start. */
@@ -203,13 +206,6 @@ export class Batch {
     if (!isRepeat || schedule.core.timers.now().wallMs < scheduledAt + this.#keepMs) return;
     const message = `the tick ${this.#tickText} is older than the \`keep\` of ${JSON.stringify(this.#name)}, so the records of its finished items may have expired, and it does not continue. Give \`each\` a longer \`keep\`, but first check which items have run: a retry of this tick can then repeat them`;
     throw ofLock(schedule.name, finalError('LOCKD_WAIT_TIMEOUT', message));
-  }
-
-  #notStarted(label: string, error: unknown): void {
-    // Only this item's lock is taken, as by an abandoned run that hangs in it.
-    const isBusy = error instanceof LockdError && error.code === 'LOCKD_WAIT_TIMEOUT' && error.retryable;
-    if (isBusy) this.#fail(label, error);
-    else this.end(error);
   }
 
   #notRecorded(label: string, error: unknown): void {
@@ -244,12 +240,14 @@ export class Batch {
     const hold = this.#hold;
     const { signal } = hold;
     if (!signal.aborted) this.#run.tick.assertHeld();
+    const { holding, sections } = this.#run.schedule;
     // The rejection counts as a read of the signal, so that no job around or after a `catch` is recorded as done.
-    if (this.#run.schedule.holding.isKnown) hold.isSignalGiven = true;
-    // Without async context tracking, an early abort would have to interrupt every job of the client.
-    else if (hold.isSignalGiven && !signal.aborted)
+    if (holding.isKnown) hold.isSignalGiven = true;
+    // Without async context tracking, an early abort would interrupt every job of the client once the signal is read.
+    else if ((hold.isSignalGiven || sections.size > 1) && !signal.aborted)
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
     if (!signal.aborted) hold.askToStop();
+    sections.jobs.warnings.eachInterrupted();
     throw signal.reason;
   }
 }
@@ -265,9 +263,4 @@ interface Job {
 /** `runNow()` can retry a tick until the next one. The rest is for a late resume. */
 function defaultKeepMs(intervalMs: number): number {
   return Math.min(intervalMs + Math.min(Math.max(100 * intervalMs, 2 * MINUTE_MS), DAY_MS), LIMITS.maxKeepMs);
-}
-
-/** Whether the list has its own position, as an iterator or a stream does, so that a new iterator continues it. */
-function isCursor(items: object): boolean {
-  return ['next', 'read', 'getReader'].some((method) => typeof Reflect.get(items, method) === 'function');
 }

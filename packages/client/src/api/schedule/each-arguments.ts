@@ -6,10 +6,11 @@ import { checkName, shown } from '../options/checks.ts';
 import type { EachOptions } from '../options/each-options.ts';
 import { checkOptions } from '../options/known-options.ts';
 import { checkJobKey, checkKeep } from '../options/lock-options.ts';
+import type { List } from './lists.ts';
 
 export interface EachSettings {
   readonly step: string;
-  readonly items: Iterable<unknown> | AsyncIterable<unknown>;
+  readonly items: List;
   readonly id: (item: unknown) => unknown;
   readonly concurrency: number;
   readonly key: string | undefined;
@@ -46,7 +47,7 @@ export function eachSettingsOf([step, items, options, body]: readonly unknown[])
   return { step, items, id, concurrency, key, keepMs, body: body as EachSettings['body'] };
 }
 
-function checkItems(items: unknown): asserts items is EachSettings['items'] {
+function checkItems(items: unknown): asserts items is List {
   const isObject = typeof items === 'object' && items !== null;
   if (isObject && (Symbol.iterator in items || Symbol.asyncIterator in items)) return;
   let fault = shown(items);

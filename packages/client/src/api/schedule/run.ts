@@ -74,14 +74,18 @@ async function callFunction(schedule: Schedule, lock: HeldLock, run: Run): Promi
     if (shutdown.hasBegun) throw closedError('not-applied');
     lock.assertHeld();
     const steps = new Steps({ schedule, tick: lock, ...run });
-    const tick = Object.assign(lock, { scheduledAt: dateOf(run.scheduledAt), each: steps.each });
+    const tick = Object.assign(lock, { scheduledAt: dateOf(run.scheduledAt) });
+    // An enumerable function would keep the tick from being cloned, as by `postMessage`.
+    Object.defineProperty(tick, 'each', { value: steps.each, writable: true, configurable: true });
     value = await sections.jobs.run(job, [], lock, () => {
-      const work = steps.around(() => startWork('schedule', body, tick));
+      const ended = new Deferred<unknown>();
+      const work = steps.around(() => startWork('schedule', body, tick), ended);
       const abandon = (): void => {
         sections.abandon(lock, work);
         hold.signal.throwIfAborted();
       };
-      return Promise.race([work, abandoned.promise.then(abandon)]);
+      abandoned.promise.then(abandon).then(ended.resolve, ended.reject);
+      return ended.promise;
     });
   } catch (thrown) {
     error = thrown;

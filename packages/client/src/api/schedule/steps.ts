@@ -1,4 +1,4 @@
-import { rejection } from '../../errors/deferred.ts';
+import { type Deferred, rejection } from '../../errors/deferred.ts';
 import { invalid } from '../../errors/errors.ts';
 import type { Each } from '../held-lock.ts';
 import type { EachResult } from '../options/each-options.ts';
@@ -31,17 +31,24 @@ export class Steps {
     return call;
   };
 
-  /** Calls the scheduled function. Settles as it does, but waits for the calls of `each`, and shares their rejection. */
-  async around(work: () => unknown): Promise<unknown> {
+  /**
+   * Calls the scheduled function, and waits for it and for its calls of `each`. Then settles `outcome` as the function
+   * has, or with the first rejection of `each`. A returned promise would end every tick a microtask later, so that a
+   * `close()` right after the function could interrupt it.
+   */
+  async around(work: () => unknown, outcome: Deferred<unknown>): Promise<void> {
     let value: unknown;
+    let thrown: { readonly error: unknown } | undefined;
     try {
       value = await work();
-    } finally {
-      while (this.#pending.size > 0) await Promise.all(this.#pending);
-      this.#hasEnded = true;
+    } catch (error) {
+      thrown = { error };
     }
-    if (this.#failure !== undefined) throw this.#failure.error;
-    return value;
+    while (this.#pending.size > 0) await Promise.all(this.#pending);
+    this.#hasEnded = true;
+    const failure = thrown ?? this.#failure;
+    if (failure === undefined) outcome.resolve(value);
+    else outcome.reject(failure.error);
   }
 
   async #call(args: readonly unknown[]): Promise<EachResult> {
@@ -55,7 +62,6 @@ export class Steps {
     const { schedule, tick } = this.#run;
     const batch = new Batch(this.#run, eachSettingsOf(args), this.#seen);
     this.#active = batch;
-    schedule.sections.jobs.warnings.eachStarted(tick);
     try {
       // A caller in a callback may have lost the tick's async context, without which `close()` would refuse the items.
       const hasContext = schedule.sections.enclosing().includes(tick);
