@@ -396,7 +396,7 @@ describe('a failure', () => {
     expect(errors).toMatchObject([
       {
         name: 'AggregateError',
-        message: like(/300 errors, in "job\/each\/send\/0", .* and 290 others. The first error: no VAT 0$/)[0],
+        message: like(/300 errors, in "job\/each\/send\/0", .* and 290 others. See `errors`/)[0],
         errors: range(10).map((item) => ({ message: `no VAT ${item}` })),
       },
     ]);

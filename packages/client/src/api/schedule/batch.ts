@@ -231,7 +231,7 @@ export class Batch {
     );
     const count = this.#failureCount === 1 ? '1 error' : `${this.#failureCount} errors`;
     const rest = this.#isIncomplete ? ', and did not reach the end of its list' : '';
-    const message = `\`each\` had ${count}, in ${labels}${rest}. The first error: ${errorText(errors[0])}`;
+    const message = `\`each\` had ${count}, in ${labels}${rest}. See \`errors\` for the causes`;
     return new AggregateError(errors, message, { cause: errors[0] });
   }
 
