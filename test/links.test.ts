@@ -33,9 +33,9 @@ function withoutCode(text: string): string {
   return text.replaceAll(/^```[^]*?^```/gm, '');
 }
 
-/** The anchors of a page's headings, as they appear after `#` in a link. */
+/** The anchors of a page's headings, as they appear after `#` in a link. `<a id>` keeps that of a former heading. */
 function headingsOf(text: string): Set<string> {
-  const headings = [...withoutCode(text).matchAll(/^#+ (.*)$/gm)].map(([, heading]) => heading as string);
+  const headings = withoutCode(text).match(/(?<=^#+ ).*|(?<=^<a id=")[^"]+/gm) ?? [];
   return new Set(
     headings.map((heading) =>
       heading
@@ -92,7 +92,7 @@ describe('links between pages', () => {
         'README.md',
         '# A `b`, c\n[a](docs/a.md) [b](docs/b.md#two) [c](#a-b-c) [d](docs) [e](https://example.org) [f](#gone)',
       ],
-      ['docs/b.md', '## One\n```\n[x](y)\n```\n[r](../README.md)'],
+      ['docs/b.md', '<a id="old"></a>\n\n## One\n```\n[x](y)\n```\n[r](../README.md) [o](#old)'],
     ]);
     expect(deadLinks(texts)).toEqual(['README.md: docs/a.md', 'README.md: docs/b.md#two', 'README.md: #gone']);
   });
