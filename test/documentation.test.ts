@@ -19,6 +19,7 @@ describe('CLI flags in the manual', () => {
   const flags = found(definitions, /--[a-z][a-z-]+/g);
   const flagsOfOthers = [
     '--access',
+    '--cacert',
     '--create-home',
     '--disable-warning',
     '--entrypoint',

@@ -1,9 +1,10 @@
 // Runs the operator's recipes from the manual, with the packed archive, on machines with the manual's addresses.
-// Each machine's system directories are in a temporary folder, between which `scp` copies. Commands that need root,
-// such as `useradd`, are left out.
+// Each machine's system directories are in a temporary folder, between which `scp` copies. Commands that would change
+// the real machine, such as `useradd`, are left out, so the user and group `lockd` get the IDs of `nobody`.
 
 import { spawnSync } from 'node:child_process';
 import {
+  chmodSync,
   copyFileSync,
   mkdirSync,
   mkdtempSync,
@@ -26,11 +27,15 @@ const STANDALONE = 'docs/deploy/standalone.md';
 const SECURITY = 'docs/operate/security.md';
 const BACKUP = 'docs/operate/backup.md';
 const VMS = 'docs/deploy/vms.md';
+const MONITORING = 'docs/operate/monitoring.md';
+const SCHEDULERS = 'docs/guides/other-schedulers.md';
 const BACKUPS = '/mnt/backups/lockd';
 const SYSTEM_PATH = /(?:10\.0\.0\.(\d):)?(\/(?:etc|var\/lib|mnt|opt|usr\/local)\/)/g;
 const FOLDERS = ['etc', 'var/lib', 'mnt/backups', 'usr/local/bin', 'opt/shop', 'tmp'];
 const HOLDING = /^holding invoice:7 with fencing token \d{16}$/m;
 const THREE = [1, 2, 3];
+const NOBODY = 65_534;
+const AS_LOCKD = `setpriv --reuid ${NOBODY} --regid ${NOBODY} --clear-groups`;
 
 /** Returns the first code block of a page that contains these words. */
 function block(page, words) {
@@ -54,10 +59,14 @@ beforeEach(({ skip }) => {
 async function fleetOf(context) {
   const disks = mkdtempSync(join(tmpdir(), 'lockd-standalone-'));
   context.onTestFinished(() => rmSync(disks, { recursive: true, force: true }));
+  chmodSync(disks, 0o755);
   const run = await machines(context, 4);
   const pathOf = (machine, path) => join(disks, `${machine}`, path.startsWith('/') ? '' : 'opt/shop', path);
   const localized = (machine, text) =>
-    text.replaceAll(SYSTEM_PATH, (_, remote, path) => pathOf(remote ?? machine, path)).replaceAll(/^scp /gm, 'cp ');
+    text
+      .replaceAll(/(?<=chown -R )\S+/g, (owner) => owner.replaceAll('lockd', NOBODY))
+      .replaceAll(SYSTEM_PATH, (_, remote, path) => pathOf(remote ?? machine, path))
+      .replaceAll(/^scp /gm, 'cp ');
   for (const machine of [...THREE, 4])
     for (const folder of FOLDERS) mkdirSync(pathOf(machine, `/${folder}`), { recursive: true });
   copyFileSync(archive, pathOf(1, basename(archive)));
@@ -95,7 +104,7 @@ async function fleetOf(context) {
       expect(code, `${script}\n${output}`).not.toBe(0);
     },
     start(machine, script) {
-      servers.set(machine, open(machine, fleet.profile + script.replace(/^(?:lockd start|node) /m, 'exec $&')));
+      servers.set(machine, open(machine, fleet.profile + script.replace(/^(?:lockd start|node|setpriv) /m, 'exec $&')));
     },
     stop: (machine) => servers.get(machine).stop(),
     async untilPrinted(script, words) {
@@ -131,6 +140,40 @@ async function clusterWithSecret(context) {
   return fleet;
 }
 
+async function fleetWithCertificates(context) {
+  const fleet = await fleetOf(context);
+  await fleet.install();
+  await fleet.paste(1, block(SECURITY, 'The two CAs') + block(SECURITY, 'clients-ca.pem /etc/lockd/'));
+  fleet.save(1, '/etc/lockd/lockd.env', block(SECURITY, 'LOCKD_TLS_CA='));
+  return fleet;
+}
+
+function startCommandWithCertificates(machine) {
+  const first = block(SECURITY, 'lockd start');
+  return machine === 1 ? first : first.replace(/.*/, span(SECURITY, `name=n${machine}`));
+}
+
+/** Returns the command of a file in /etc/cron.d, with cron's empty environment. */
+function cronCommandOf(file) {
+  const [, path, command] = /^PATH=(.*)\n(?:\S+ ){6}(.*)/.exec(file) ?? expect.fail(`no PATH or no job in ${file}`);
+  // cron ends the command at the first % that has no backslash.
+  const unescaped = command.replace(/(?<!\\)%.*/, '').replaceAll('\\%', '%');
+  return `env -i PATH="${path.replace(':', ':$NODE_FOLDER:')}" sh -c '${unescaped}'`;
+}
+
+/** Runs the guide's cron job on two machines. `adapt` makes the guide's changes for the setup. */
+async function expectCronJobToRunOnce(fleet, adapt = (file) => file) {
+  // A fixed date keeps the key the same if the test runs at midnight.
+  const file = adapt(block(SCHEDULERS, 'lockd run')).replace('date -u', 'date -u -d 2027-03-01');
+  const outputs = [];
+  for (const machine of [1, 2]) {
+    fleet.save(machine, '/usr/local/bin/backup.sh', '#!/bin/sh\necho ran');
+    chmodSync(fleet.pathOf(machine, '/usr/local/bin/backup.sh'), 0o755);
+    outputs.push(await fleet.paste(machine, cronCommandOf(file)));
+  }
+  expect(outputs).toEqual(['ran\n', '']);
+}
+
 /** Resolves to the key of the drill's record. */
 async function expectDrillToPass(fleet) {
   fleet.save(1, 'drill.sh', block(BACKUP, 'Usage: sh drill.sh'));
@@ -140,15 +183,14 @@ async function expectDrillToPass(fleet) {
   return key;
 }
 
-/** Makes the first daily backup. Resolves to the command of this user's crontab, with cron's empty environment. */
+/** Makes the first daily backup. Resolves to the command of this user's cron job. */
 async function setUpDailyBackups(fleet, user) {
   fleet.save(1, '/usr/local/bin/lockd-backup', block(BACKUP, 'Usage: lockd-backup'));
   await fleet.paste(1, block(BACKUP, 'chmod 755'));
-  const [, path, command] = /^PATH=(.*)\n(?:\S+ ){6}(.*)/.exec(block(BACKUP, `* ${user} `));
   // The names have a resolution of one second.
   const second = Math.floor(Date.now() / 1000);
   await until('the next second', () => Date.now() / 1000 >= second + 1);
-  return `env -i PATH="${path.replace(':', ':$NODE_FOLDER:')}" sh -c '${command}'`;
+  return cronCommandOf(block(BACKUP, `* ${user} `));
 }
 
 const backupsOf = (fleet) => readdirSync(fleet.pathOf(1, BACKUPS)).sort();
@@ -259,17 +301,20 @@ describe('the recipes for operators', { timeout: 5 * HANG_MS }, () => {
     await fleet.expectFailure(1, `rm -r ${BACKUPS}; ${nightly}`, BACKUPS);
   });
 
-  test('the certificates secure a cluster, whose drill and daily backup work', async (context) => {
-    const fleet = await fleetOf(context);
-    await fleet.install();
-    await fleet.paste(1, block(SECURITY, 'openssl req') + block(SECURITY, 'scp '));
-    const first = block(SECURITY, 'lockd start');
-    fleet.start(1, first);
-    for (const machine of [2, 3]) fleet.start(machine, first.replace(/.*/, span(SECURITY, `name=n${machine}`)));
+  test('a job in the crontab of two machines runs once', async (context) => {
+    const fleet = await clusterWithSecret(context);
+    await fleet.paste(2, `ln -s "$(command -v lockd)" /usr/local/bin/`);
+    await expectCronJobToRunOnce(fleet);
+  });
+
+  test('the certificates secure a cluster, whose metrics, drill and daily backup work', async (context) => {
+    const fleet = await fleetWithCertificates(context);
+    for (const machine of THREE) fleet.start(machine, startCommandWithCertificates(machine));
     expect(statSync(fleet.pathOf(2, '/etc/lockd/n2.key')).mode & 0o77).toBe(0);
     expect(await fleet.paste(1, 'openssl x509 -in client.pem -noout -text')).not.toContain('CA:TRUE');
-    fleet.save(1, '/etc/lockd/lockd.env', block(SECURITY, 'LOCKD_TLS_CA='));
     await fleet.untilHealthy(block(SECURITY, 'lockd status'));
+    copyFileSync(fleet.pathOf(1, 'nodes-ca.pem'), fleet.pathOf(4, 'nodes-ca.pem'));
+    expect(await fleet.paste(4, span(MONITORING, 'curl '))).toMatch(/^lockd_peer_certificate_expiry\w+ \d+$/m);
 
     fleet.profile = block(STANDALONE, 'set -a');
     await fleet.installInProject(1);
@@ -284,7 +329,50 @@ describe('the recipes for operators', { timeout: 5 * HANG_MS }, () => {
     expect(backupsOf(fleet)).toHaveLength(2);
   });
 
-  test('the check, the drill and the daily backup also work for an application on three VMs', async (context) => {
+  test('running nodes serve their renewed certificates, and the user lockd still makes backups', async (context) => {
+    context.skip(process.getuid() !== 0, 'only root can run a program as another user');
+    const fleet = await fleetWithCertificates(context);
+    const permissions = block(STANDALONE, 'useradd').replaceAll(/^(?!chown|chmod).*\n/gm, '');
+    for (const machine of THREE) {
+      await fleet.paste(machine, `mkdir /var/lib/lockd\n${permissions}`);
+      fleet.start(machine, startCommandWithCertificates(machine).replace('lockd start', `${AS_LOCKD} $&`));
+    }
+    await fleet.untilHealthy(block(SECURITY, 'lockd status'));
+    fleet.profile = block(STANDALONE, 'set -a');
+    const nightly = await setUpDailyBackups(fleet, 'lockd');
+    await fleet.paste(1, span(BACKUP, 'chown -R lockd /mnt'));
+
+    const serialIn = (path) => fleet.paste(1, `openssl x509 -noout -serial -in ${path}`);
+    const serials = () => Promise.all(['n1', 'n2', 'n3', 'client'].map((name) => serialIn(`${name}.pem`)));
+    const old = await serials();
+    await fleet.paste(1, block(SECURITY, 'n1.key client.pem'));
+    const renewed = await serials();
+    expect(renewed.filter((serial) => old.includes(serial))).toEqual([]);
+    expect(await serialIn('/etc/lockd/client.pem')).toBe(renewed[3]);
+
+    for (const machine of THREE)
+      for (const port of [7101, 7201]) {
+        const served = `openssl s_client -connect 10.0.0.${machine}:${port} < /dev/null | openssl x509 -noout -serial`;
+        await fleet.untilPrinted(served, renewed[machine - 1]);
+      }
+    expect(await fleet.paste(1, block(SECURITY, 's_client'))).toBe(
+      await fleet.paste(1, 'for n in 1 2 3; do openssl x509 -in n$n.pem -noout -subject -enddate; done'),
+    );
+    await fleet.paste(1, block(SECURITY, '-checkend'));
+    await fleet.untilHealthy();
+    await fleet.paste(1, `${AS_LOCKD} ${nightly}`);
+    expect(backupsOf(fleet).map((name) => statSync(fleet.pathOf(1, `${BACKUPS}/${name}`)).uid)).toEqual([
+      NOBODY,
+      NOBODY,
+    ]);
+
+    await fleet.paste(1, 'chown root:root /etc/lockd/n1.key');
+    await fleet.untilPrinted('lockd status', span(SECURITY, 'could not'));
+    await fleet.paste(1, span(SECURITY, 'chown'));
+    await fleet.untilHealthy();
+  });
+
+  test('the check, the drill, the daily backup and a cron job also work for an application on three VMs', async (context) => {
     const fleet = await fleetOf(context);
     const secret = await fleet.paste(1, span(VMS, 'openssl rand'));
     for (const machine of THREE) {
@@ -299,5 +387,10 @@ describe('the recipes for operators', { timeout: 5 * HANG_MS }, () => {
     await expectDrillToPass(fleet);
     await fleet.paste(1, await setUpDailyBackups(fleet, 'shop'));
     expect(backupsOf(fleet)).toHaveLength(2);
+    await expectCronJobToRunOnce(fleet, (file) =>
+      file
+        .replace('/etc/lockd/lockd.env', span(SCHEDULERS, '/etc/shop'))
+        .replace('\n', `:${span(SCHEDULERS, '/opt/')}\n`),
+    );
   });
 });
