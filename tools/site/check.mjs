@@ -61,6 +61,15 @@ const FIRST_QUESTIONS = {
   embed: 'api/lockd.html',
   minVoters: 'api/lockd.html#embedoptionsminvoters',
 };
+/** Searches whose answer must be the first result. */
+const EXACT_QUESTIONS = {
+  'renew certificate': 'operate/security.html#renew-certificates',
+  'clock skew': 'reference/failures.html#clock-skew',
+  'multi region': 'start/choosing.html#multi-region',
+  'wrong secret': 'operate/troubleshooting.html#wrong-secret',
+  'restore standalone cluster': 'operate/backup.html#restore-a-standalone-cluster',
+  'cancel waiting for a lock': 'guides/locks.html#cancel-waiting',
+};
 const MAIN_PAGES = { home: '', guide: 'guides/schedules.html', embed: 'api/lockd.html', questions: 'start/faq.html' };
 const DESKTOP = { width: 1440, height: 900 };
 const PHONE = { width: 375, height: 700 };
@@ -81,10 +90,10 @@ async function clippedAtBothWidths(tab) {
 }
 
 /**
- * Returns the questions whose answer is not among the first three results.
- * @type {(questions: Record<string, string>) => Promise<string[]>}
+ * Returns the questions whose answer is not among the first `count` results.
+ * @type {(questions: Record<string, string>, count?: number) => Promise<string[]>}
  */
-async function missedOf(questions) {
+async function missedOf(questions, count = 3) {
   const tab = await browser.newPage({ viewport: PHONE });
   await tab.goto(home, { waitUntil: 'networkidle' });
   await tab.getByRole('button', { name: 'Search' }).click();
@@ -93,7 +102,7 @@ async function missedOf(questions) {
   for (const [question, answer] of Object.entries(questions)) {
     await input.fill(question);
     await results.first().waitFor();
-    const top = await results.evaluateAll((all) => all.slice(0, 3).map(({ href }) => href));
+    const top = (await results.evaluateAll((all) => all.map(({ href }) => href))).slice(0, count);
     if (!top.some((link) => link.startsWith(home + answer))) missed.push(`${question}: ${top.join(' ')}`);
     await input.clear();
     await results.first().waitFor({ state: 'detached' });
@@ -164,6 +173,10 @@ await test('the check detects a clipped table, program, paragraph and image', as
 
 await test('for each first question of a newcomer, the answer is among the first three results', async () => {
   assert.deepEqual(await missedOf(FIRST_QUESTIONS), []);
+});
+
+await test('for each exact question, the answer is the first result', async () => {
+  assert.deepEqual(await missedOf(EXACT_QUESTIONS, 1), []);
 });
 
 await test('the search omits the pages for contributors', async () => {

@@ -1,7 +1,7 @@
 /** Runs the short examples of the locks guide and its reference, as they are printed there. */
 import { readFileSync } from 'node:fs';
 import { compileFunction } from 'node:vm';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { testCluster } from '../../src/testing/index.ts';
 
 const PAGE = ['guides/locks.md', 'reference/calls.md']
@@ -24,6 +24,18 @@ test('an extended lease outlasts its first minute, but not a page that hangs', {
   await run('How long a lock is held', () => cluster.advance('25s'));
   const hanging = run('How long a lock is held', () => cluster.advance('61s'));
   await expect(hanging).rejects.toMatchObject({ code: 'LOCKD_LOST' });
+});
+
+test('a cancelled call rejects with the reason, and does not get the lock later', async () => {
+  const { cluster, client, run } = await setUp();
+  const log = vi.spyOn(console, 'log').mockReturnValue();
+  const held = await client.acquire('report');
+  let runs = 0;
+  await run('Cancel waiting for a lock', () => runs++);
+  await held.release();
+  await cluster.advance('1s');
+  expect(log.mock.calls).toEqual([['the user has left']]);
+  expect([runs, (await client.inspect('report')).holderCount]).toEqual([0, 0]);
 });
 
 test('the two readers run together, and the writer alone', async () => {
