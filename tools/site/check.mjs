@@ -48,8 +48,6 @@ const FIRST_QUESTIONS = {
   'prom-client': 'operate/monitoring.html#in-your-own-route',
   'opentelemetry tracing': 'operate/monitoring.html#tracing',
   'a job has stopped': 'operate/troubleshooting.html#a-job-has-stopped',
-  'job ran twice': 'operate/troubleshooting.html#a-job-ran-twice',
-  'why is the fencing token so large': 'start/faq.html#why-is-the-fencing-token-so-large',
   'batch job': 'guides/batches.html',
   'express middleware': 'guides/locks.html#express-middleware',
   'Promise.all': 'guides/locks.html#parallel-work',
@@ -70,6 +68,8 @@ const FIRST_QUESTIONS = {
 /** Searches whose answer must be the first result. */
 const EXACT_QUESTIONS = {
   'renew certificate': 'operate/security.html#renew-certificates',
+  'job ran twice': 'operate/troubleshooting.html#a-job-ran-twice',
+  'why is the fencing token so large': 'start/faq.html#why-is-the-fencing-token-so-large',
   'clock skew': 'reference/failures.html#clock-skew',
   'multi region': 'start/choosing.html#multi-region',
   'wrong secret': 'operate/troubleshooting.html#wrong-secret',
