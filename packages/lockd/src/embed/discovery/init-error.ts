@@ -3,7 +3,8 @@
 /**
  * Why `cluster.init()` failed:
  *
- * - `unreachable`: discovery failed, or an instance does not respond.
+ * - `unreachable`: discovery failed, an instance does not respond, or the best log has vanished during a recovery.
+ *   A repeated call proceeds without that log if it is still missing, so read the message first.
  * - `reserved`: another `init` is in progress.
  * - `initialized`: an instance already belongs to a cluster.
  * - `has-leader`: the cluster in `replaces` still has a leader.

@@ -11,6 +11,8 @@ const REPLACE: InitRequest = { replaces: OLD.id, force: true };
 const AT_ONCE: InitRequest = { ...REPLACE, pauseMs: 0 };
 const SUCCESSOR = { id: 'new', family: OLD.family, firstIndex: 300, replaces: OLD.id };
 const UNRELATED = { id: 'other', family: 'other', firstIndex: 1, replaces: null };
+const SOURCE = { header: undefined, clusterId: OLD.id, family: OLD.family, index: 1, term: 1 };
+const BACKUP: Backup = { path: 'file', source: { ...SOURCE, table: new LockTable(), clientAddresses: new Map() } };
 
 /** Returns the status report of an instance outside Kubernetes that has no data. */
 const empty = (name: string, more: Partial<Report> = {}): Report => report(name, { pod: undefined, ...more });
@@ -189,6 +191,7 @@ describe('changes during the pause', () => {
 
   test('lockd init --replaces starts the new log above the last index of an instance that has stopped in the meantime', async () => {
     const world = new World(survivor('a'), survivor('b', { index: 900 }));
+    world.summaries.set(clientOf('a'), { term: 2 });
     await duringPause(world, REPLACE, () => world.remove('b'));
     expect(world.bootstrap).toMatchObject({ client: clientOf('a'), args: { above: 900 } });
   });
@@ -233,6 +236,104 @@ describe('changes during the pause', () => {
     expect(renewals.map(({ atMs }) => atMs)).toEqual([0, 2500, 5000, 7500]);
     await world.pass(1000);
     expect([world.closed.size, world.clock.waitMs]).toEqual([2, Number.POSITIVE_INFINITY]);
+  });
+});
+
+describe('a log that vanishes during lockd init --replaces', () => {
+  const BOTH_WAYS = /b:7101.*run the command again\. Only if it is gone for good, run the command again without it/;
+  const refusal = (code: string) => [{ code, message: expect.stringMatching(BOTH_WAYS) }, undefined];
+  const previewed = (index: number) => ({ logs: [{ cluster: OLD, term: 1, index }] });
+
+  test.each<[string, Report, Partial<LogSummary>, string]>([
+    ['no log', empty('a'), {}, 'all `once` records will be lost'],
+    ['a shorter log', survivor('a', { index: 199 }), {}, 'use the log of a:7101, and `once` jobs'],
+    ['a longer log of an earlier term', survivor('a', { index: 900 }), { term: 0 }, 'after its entry 900'],
+    [
+      'a log of an earlier cluster',
+      survivor('a', { cluster: { ...OLD, id: 'e', firstIndex: 1 } }),
+      { term: 9 },
+      'without it, and with --replaces e:',
+    ],
+  ])('fails the command after the pause, if %s remains', async (_, remaining, summary, loss) => {
+    const world = new World(remaining, survivor('b'));
+    world.summaries.set(clientOf('a'), summary);
+    const { outcome } = await duringPause(world, REPLACE, () => world.remove('b'));
+    expect([outcome, world.bootstrap]).toMatchObject(refusal('unreachable'));
+    expect(outcome).toMatchObject(failure('unreachable', 'up to entry 200. b:7101 has stopped responding'));
+    expect(outcome).toMatchObject(failure('unreachable', loss));
+  });
+
+  test('fails the command if its instance returns with an empty disk', async () => {
+    const world = new World(empty('a'), survivor('b'));
+    const { outcome } = await duringPause(world, REPLACE, () => {
+      world.remove('b');
+      world.add(empty('b', { id: 'restarted' }));
+    });
+    expect([outcome, world.bootstrap]).toMatchObject(refusal('unreachable'));
+    expect(outcome).toMatchObject(failure('unreachable', 'b:7101 responds, but that log is missing or damaged'));
+  });
+
+  test('fails the command if it has appeared in the pause, and vanishes in the extended one', async () => {
+    const world = new World(survivor('a'));
+    world.summaries.set(clientOf('b'), { pauseMs: 70_000 });
+    const run = await duringPause(world, REPLACE, () => world.add(survivor('b', { index: 201 })), 61_000);
+    world.remove('b');
+    await world.pass(9000);
+    expect([run.outcome, world.bootstrap]).toMatchObject(refusal('unreachable'));
+  });
+
+  test('fails the command before the pause, if only the preview could read it', async () => {
+    const world = new World(survivor('a', previewed(200)), survivor('b', previewed(900)));
+    world.summaries.set(clientOf('b'), { term: 0, index: 0 });
+    expect([(await init(world, REPLACE)).outcome, world.bootstrap]).toMatchObject(refusal('unreachable'));
+  });
+
+  test('fails the command if its instance has responded only while the others were starting', async () => {
+    const world = new World();
+    const discover = async () => ['a', 'b', 'c'].map(clientOf);
+    const run = await init(world, AT_ONCE, 1000, { startupMs: 10_000, discover });
+    const log = { index: 200, isCopy: false, isSoleVoter: false, hasLeader: false, isServing: false };
+    world.add(survivor('b', { log }));
+    await world.pass(1000);
+    world.remove('b');
+    world.add(empty('a'));
+    await world.pass(9000);
+    expect([run.outcome, world.bootstrap]).toMatchObject(refusal('unreachable'));
+  });
+
+  test.each([
+    ['the reservation', 1],
+    ['the preview', 2],
+    ['the quarantine', 3],
+  ])('fails the command if its instance stops in %s', async (_, answered) => {
+    const world = new World(empty('a'), survivor('b'));
+    world.onRequest = () => {
+      if (world.requests.filter(({ client }) => client === clientOf('b')).length === answered)
+        world.reports.delete(clientOf('b'));
+      return undefined;
+    };
+    expect([(await init(world, REPLACE, 120_000)).outcome, world.bootstrap]).toMatchObject(refusal('failed'));
+  });
+
+  test('fails a command that was confirmed without --force', async () => {
+    const world = new World(empty('a'), survivor('b'));
+    const run = await init(world, { replaces: OLD.id }, 1000, { confirm: async () => true });
+    world.remove('b');
+    await world.pass(59_000);
+    expect([run.outcome, world.bootstrap]).toMatchObject(refusal('unreachable'));
+  });
+
+  test.each<[string, (world: World) => void, Partial<InitEnvironment>]>([
+    ['another instance has an equal log', (world) => world.add(survivor('c', { isLeaving: true })), {}],
+    ['its instance returns at another address', (world) => world.add(survivor('x', { name: 'b-0f' })), {}],
+    ['a backup is restored', () => {}, { backup: BACKUP }],
+  ])('does not fail the command if %s', async (_, happen, more) => {
+    const world = new World(empty('a'), survivor('b', previewed(200)));
+    const run = await init(world, REPLACE, 1000, more);
+    world.remove('b');
+    happen(world);
+    await world.pass(59_000);
+    expect(run.outcome).toMatchObject({ already: false });
   });
 });
 
@@ -390,15 +491,15 @@ describe('lockd init directly after the start of the instances', () => {
 });
 
 describe('an instance whose thread is blocked by a large lock table', () => {
-  const source = { header: undefined, clusterId: OLD.id, family: OLD.family, index: 1, term: 1 };
-  const backup: Backup = { path: 'file', source: { ...source, table: new LockTable(), clientAddresses: new Map() } };
+  const backup = BACKUP;
   const RESTORE: InitRequest = { pauseMs: 1000 };
 
-  /** `step` is an operation, or `start` for the first request after the bootstrap. */
+  /** `step` is an operation, `preview`, or `start` for the first request after the bootstrap. */
   function blockedIn(step: string, forMs: number): World {
     const world = new World(empty('a'));
     world.onRequest = (op, client) => {
-      const current = op === 'reserve' && world.bootstrap !== undefined ? 'start' : op;
+      const isPreview = op === 'report' && world.requests.at(-1)?.args['replaces'] !== undefined;
+      const current = isPreview ? 'preview' : op === 'reserve' && world.bootstrap !== undefined ? 'start' : op;
       if (current === step && world.blockedUntilMs.size === 0)
         world.blockedUntilMs.set(client, world.clock.nowMs() + forMs);
       return undefined;
@@ -407,6 +508,7 @@ describe('an instance whose thread is blocked by a large lock table', () => {
   }
 
   test.each([
+    ['preview', AT_ONCE, {}],
     ['quarantine', AT_ONCE, {}],
     ['bootstrap', RESTORE, { backup }],
     ['start', RESTORE, { backup }],

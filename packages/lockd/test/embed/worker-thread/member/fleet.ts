@@ -57,6 +57,7 @@ export class Fleet {
   minVoters: 3 | undefined;
   /** The output of the last `init`. */
   initLines: string[] = [];
+  onInitLine: ((line: string) => void) | undefined;
   #ids = 0;
 
   /** Starts a cluster whose leader is the first host. Up to three of the hosts become voters. */
@@ -171,11 +172,11 @@ export class Fleet {
   init(request: InitRequest = {}, hosts = [...this.listed], backup?: Backup): Promise<InitResult> {
     const discover = async () => hosts.map(clientOf);
     this.initLines = [];
-    const notify = (line: string): void => void this.initLines.push(line);
-    return this.finish(
-      initCluster(request, { ...this.#dialerOf(this.#operator), discover, notify, backup }),
-      backup && 70_000,
-    );
+    const notify = (line: string): void => {
+      this.initLines.push(line);
+      this.onInitLine?.(line);
+    };
+    return this.finish(initCluster(request, { ...this.#dialerOf(this.#operator), discover, notify, backup }), 150_000);
   }
 
   control(host: string): ControlConnection {

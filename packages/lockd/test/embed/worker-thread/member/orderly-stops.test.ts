@@ -89,7 +89,7 @@ describe('member.left', () => {
   test('is named with its age and risk before the confirmation, runs no node, and is deleted after the recovery', async () => {
     const b = await survivor();
     expect(await b.preview()).toMatch(
-      /Likely source: \/data\/member.left of b:7101, which left the cluster 3 days ago.\n.*release --force.*delete/,
+      /Likely source: \/data\/member.left of b:7101, which left the cluster 3 days ago.\n.*release --force.*rename/,
     );
     expect(b.controller.service).toBeUndefined();
     await b.replace();
@@ -115,6 +115,17 @@ describe('member.left', () => {
     await expect(b.replace(1000)).rejects.toThrow('deleted or changed');
     expect(await b.preview()).toContain('No log has survived');
     expect(await b.replace()).toMatchObject({ already: false });
+  });
+
+  test('fails the recovery if it cannot be read after the preview has named it', async () => {
+    const b = await survivor();
+    fleet.onInitLine = (line) =>
+      line.startsWith('Likely') && vi.spyOn(b.left, 'readLog').mockRejectedValue(new Error('EIO'));
+    await expect(b.replace()).rejects.toThrow(/member.left of b:7101.*b:7101 responds, but that log is missing/);
+    fleet.onInitLine = undefined;
+    vi.mocked(b.left.readLog).mockRestore();
+    await b.replace();
+    expect(fleet.initLines.join()).toContain('Recovering from /data/member.left');
   });
 
   test('is not replaced by the shorter log of a member that leaves before it has caught up', async () => {

@@ -171,6 +171,22 @@ describe('changes while pods create or replace a cluster', () => {
     expect(world.bootstrap).toMatchObject({ client: clientOf('b'), atMs: 70_000, args });
   });
 
+  it.each<[string, (world: World) => void, string, number]>([
+    ['waits while its container restarts', (world) => world.add(voter('b', 0, { id: 'restarted' })), 'b', 200],
+    ['proceeds once it is deleted with its disk', (world) => world.remove('b'), 'a', 0],
+  ])(
+    'if the pod with the only log stops during the pause, an automatic cluster replacement %s',
+    async (_, happen, founder, recoveredIndex) => {
+      const world = await new World(report('a'), voter('b', 5000)).start(REPLACEMENT).pass(59_000);
+      world.remove('b');
+      world.pods.set('b', pod('b'));
+      expect((await world.pass(20_000)).bootstrap).toBeUndefined();
+      happen(world);
+      await world.pass(1000);
+      expect(world.bootstrap).toMatchObject({ client: clientOf(founder), args: { origin: { recoveredIndex } } });
+    },
+  );
+
   it('an automatic cluster replacement ignores an ended pod, and an instance without data outside the selector', async () => {
     const world = new World(voter('a', 5000));
     world.add(voter('x', 0), { labels: {}, hasEnded: true });
