@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { RESERVATION_MS, type Report } from '../../../../src/embed/discovery/protocol.ts';
 import { InitHandler } from '../../../../src/embed/worker-thread/member/init-handler.ts';
 import type { Member } from '../../../../src/embed/worker-thread/member/member.ts';
@@ -9,10 +9,10 @@ import { FakeClock } from '../../../support/fake-clock.ts';
 import { OLD } from '../../kubernetes/examples.ts';
 
 test('an instance refuses a second lockd init until the bootstrap of an interrupted first one has finished', async () => {
-  let finish = (): void => {};
+  let finish: (() => void) | undefined;
   const bootstrap = () => new Promise((resolve) => (finish = () => resolve(OLD)));
   const handler = new InitHandler({
-    clock: { after: () => () => {} },
+    clock: new FakeClock(),
     log: silentLogger,
     member: { bootstrap } as Partial<Member> as Member,
     report: () => ({ cluster: null }) as Report,
@@ -22,13 +22,14 @@ test('an instance refuses a second lockd init until the bootstrap of an interrup
   const [interrupted, next] = [{}, {}] as [Connection, Connection];
   handler.reserve(interrupted);
   const bootstrapping = handler.bootstrap({}, interrupted);
+  await expect.poll(() => finish).toBeDefined();
   expect(handler.reserve(interrupted)).toMatchObject({ ok: true });
 
   handler.onClosed(interrupted);
 
   expect(handler.isReserved).toBe(true);
   expect(handler.reserve(next)).toMatchObject({ ok: false, reason: 'reserved' });
-  finish();
+  finish?.();
   await bootstrapping;
   expect(handler.reserve(next)).toMatchObject({ ok: true });
 });
@@ -81,6 +82,41 @@ test('a reservation outlasts a blocked thread, which could read no renewal, and 
   expect(handler.isReserved).toBe(false);
 });
 
+describe.each(['quarantine', 'bootstrap'] as const)('after a freeze, a waiting %s', (op) => {
+  /** Returns a handler that has thawed, and has read the request among these renewals. */
+  async function thawed(renewalsBefore: number, renewalsAfter: number) {
+    const parts = setUp();
+    const { clock, handler, own } = parts;
+    handler.reserve(own);
+    clock.freeze(RESERVATION_MS);
+    for (let count = 0; count < renewalsBefore; count++) handler.reserve(own);
+    const answer = handler[op](REPLACEMENT, own);
+    for (let count = 0; count < renewalsAfter; count++) handler.reserve(own);
+    await new Promise(setImmediate);
+    return { ...parts, answer };
+  }
+
+  // The command of version 0.10 sends renewals without awaiting the earlier ones.
+  test.each([
+    [0, 0],
+    [1, 0],
+    [0, 1],
+    [2, 2],
+  ])('is refused if the command is gone (%i old renewals before it, %i after it)', async (before, after) => {
+    const { clock, member, answer } = await thawed(before, after);
+    clock.advance(RESERVATION_MS);
+    expect([await answer, member[op].mock.calls]).toMatchObject([{ reason: 'not-reserved' }, []]);
+  });
+
+  test('is obeyed once the command has renewed its reservation again', async () => {
+    const { clock, member, handler, own, answer } = await thawed(1, 0);
+    expect(member[op]).not.toHaveBeenCalled();
+    clock.advance(RESERVATION_MS / 4);
+    handler.reserve(own);
+    expect(await answer).toMatchObject({ ok: true });
+  });
+});
+
 test('an instance refuses to stop its node or create a cluster for a lockd init that has not reserved the instance first', async () => {
   const { member, handler, own, other } = setUp();
   const refusals = [{ reason: 'not-reserved' }, { reason: 'not-reserved' }];
@@ -126,7 +162,14 @@ test.each<[string, string, Partial<Report>, Record<string, unknown>]>([
     const { member, handler, own } = setUp(report);
     handler.reserve(own);
     const answer = await handler.bootstrap({ ...args, above: 900 }, own);
-    const call = ['name', { id: args['replaces'], family: args['family'] }, 900, undefined, undefined];
+    const call = [
+      'name',
+      { id: args['replaces'], family: args['family'] },
+      900,
+      undefined,
+      undefined,
+      expect.any(Function),
+    ];
     expect([answer, member.bootstrap.mock.calls]).toMatchObject(
       verb === 'agrees' ? [{ ok: true, cluster: OLD }, [call]] : [{ ok: false, reason: 'initialized' }, []],
     );

@@ -1,0 +1,83 @@
+/** `lockd init --replaces` against real instances, whose only survivor stops or freezes meanwhile. */
+import { describe, expect, test, vi } from 'vitest';
+import { Fleet, type Instance } from '../worker-thread/member/fleet.ts';
+
+const SECOND_US = 1_000_000;
+
+/** Returns the only survivor of a cluster, and an empty instance. */
+async function lostQuorum() {
+  const fleet = new Fleet();
+  const [survivor, ...lost] = await fleet.cluster('a', 'b', 'c');
+  for (const { kill } of lost) kill();
+  const empty = await fleet.start('d');
+  await fleet.until(() => survivor.report().leader === null);
+  const request = { replaces: survivor.report().cluster?.id, force: true, pauseMs: 2000 };
+  return { fleet, survivor, empty, recover: () => fleet.init(request) };
+}
+
+describe('if the only survivor stops during the pause', () => {
+  async function refused() {
+    const parts = await lostQuorum();
+    const { fleet, survivor, empty, recover } = parts;
+    fleet.onInitLine = (line) => line.startsWith('Waiting') && survivor.kill();
+    await expect(recover()).rejects.toThrow(/no cluster was created.*a:7101 has stopped responding/);
+    expect(empty.changes).toEqual([]);
+    fleet.onInitLine = undefined;
+    return parts;
+  }
+
+  test('the recovery fails, and a second run uses the log once the survivor is back', async () => {
+    const { fleet, survivor, empty, recover } = await refused();
+    const returned = await fleet.start('a', survivor.volume);
+    expect(await recover()).toMatchObject({ leader: 'a:7101' });
+    expect(fleet.initLines.join()).toContain('Recovering from the log of a:7101');
+    await fleet.ready(returned, empty);
+  });
+
+  test('the recovery fails, and a second run succeeds without the survivor', async () => {
+    const { fleet, empty, recover } = await refused();
+    expect(await recover()).toMatchObject({ leader: 'd:7101' });
+    expect(fleet.initLines.at(-1)).toContain('No log has survived');
+    await fleet.ready(empty);
+  });
+});
+
+describe.each<[string, (survivor: Instance, freeze: () => void) => void]>([
+  ['before it reads the request', (_, freeze) => freeze()],
+  [
+    'while it reads its log',
+    ({ store }, freeze) => {
+      const { readLog } = store;
+      vi.spyOn(store, 'readLog').mockImplementationOnce(() => (freeze(), readLog()));
+    },
+  ],
+  [
+    'while it writes the new log',
+    ({ store }, freeze) => {
+      const { create } = store;
+      vi.spyOn(store, 'create').mockImplementationOnce((record, fill) => (freeze(), create(record, fill)));
+    },
+  ],
+])('a founder that freezes %s', (_, arrange) => {
+  async function freezingFor(durationUs: number) {
+    const parts = await lostQuorum();
+    const { fleet, survivor } = parts;
+    fleet.onInitLine = (line) =>
+      line.startsWith('Recovering') && arrange(survivor, () => survivor.process.stall(durationUs));
+    return parts;
+  }
+
+  test('joins the cluster that was recovered without it', async () => {
+    const { fleet, survivor, empty, recover } = await freezingFor(140 * SECOND_US);
+    await expect(recover()).rejects.toThrow('If that instance is gone for good');
+    const { clusterId } = await recover();
+    await fleet.until(() => !survivor.process.isStalled, 20_000);
+    await fleet.until(() => survivor.report().state === 'ready');
+    expect([survivor, empty].map(({ report }) => report().cluster?.id)).toEqual([clusterId, clusterId]);
+  });
+
+  test('creates the cluster if the command is still waiting', async () => {
+    const { recover } = await freezingFor(30 * SECOND_US);
+    expect(await recover()).toMatchObject({ leader: 'a:7101' });
+  });
+});
