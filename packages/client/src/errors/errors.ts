@@ -9,6 +9,7 @@ import {
   originalName,
   printable,
 } from '../protocol/index.ts';
+import { abridged } from '../protocol/printable.ts';
 import { markExpected } from './deferred.ts';
 import { shownHolder } from './shown.ts';
 
@@ -256,7 +257,7 @@ export function finalError(code: ErrorCode, message: string): LockdError {
 }
 
 export function invalid(message: string): LockdError {
-  return finalError('LOCKD_INVALID', message);
+  return finalError('LOCKD_INVALID', abridged(message));
 }
 
 /**

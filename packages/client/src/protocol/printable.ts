@@ -3,6 +3,11 @@
  * Programs get the text unchanged.
  */
 
+/** How many characters of an invalid input an error message repeats. */
+const MAX_INPUT_SHOWN = 300;
+/** Only a message that repeats a long input is longer than this. */
+const MAX_MESSAGE_LENGTH = 4000;
+
 /**
  * Returns `text` on one line. Characters that control a terminal or are invisible become `\uXXXX`: control characters,
  * line separators, bidirectional and invisible characters, spaces other than U+0020, lone surrogates. JSON stays JSON
@@ -43,6 +48,18 @@ export function metadataWords(metadata: Readonly<Record<string, string>> = {}): 
 /** JSON of `value` on one line, escaped like {@link printable}. It parses back to the same value. */
 export function printableJson(value: unknown): string {
   return printable(JSON.stringify(value));
+}
+
+/** Returns an input for an error message: in JSON's quotes, and only its beginning if it is long. */
+export function quoted(input: string): string {
+  return JSON.stringify(shortened(input, MAX_INPUT_SHOWN));
+}
+
+/** Omits the middle of a very long error message. Its beginning names the input, and its end has the rule. */
+export function abridged(message: string): string {
+  if (message.length <= MAX_MESSAGE_LENGTH) return message;
+  const end = message.slice(-MAX_MESSAGE_LENGTH / 4).replace(/^[\udc00-\udfff]/, '');
+  return `${shortened(message, MAX_MESSAGE_LENGTH / 4)}${end}`;
 }
 
 /** Returns `text`, or its beginning and `…` if it has more than `maxLength` UTF-16 units. */

@@ -1,5 +1,6 @@
 import { Cron } from 'croner';
 import { invalid } from '../errors/errors.ts';
+import { quoted, shortened } from '../protocol/printable.ts';
 import { dateOf } from './clock.ts';
 
 const FULL_NAME =
@@ -7,6 +8,7 @@ const FULL_NAME =
 const FORMS =
   "use five fields (minute, hour, day, month, weekday) such as '0 3 * * *', six with seconds first, an interval such as '@every 90s', or @hourly, @daily, @weekly, @monthly or @yearly";
 const MAX_TEXT_LENGTH = 100;
+const MAX_CAUSE_LENGTH = 300;
 const MAX_INTERVALS = 8;
 /** Patterns in block comments have this space, because the step would otherwise end the comment. */
 const SPACED_STEP = /\s\//;
@@ -30,7 +32,7 @@ export class CronTimes {
     this.#timeZone = timeZone;
     this.#pattern = pattern.trim().replace(FULL_NAME, (name) => name.slice(0, 3));
     const problem = this.#problem(nowMs);
-    if (problem !== undefined) throw invalid(`the cron pattern ${JSON.stringify(pattern)} ${problem}`);
+    if (problem !== undefined) throw invalid(`the cron pattern ${quoted(pattern)} ${problem}`);
   }
 
   /** The pattern and the zone, such as `0 3 * * * UTC`. Short enough for the key of a record. */
@@ -89,7 +91,8 @@ export class CronTimes {
     try {
       if (this.next(nowMs) === Number.POSITIVE_INFINITY) return 'never matches: check its day and month';
     } catch (error) {
-      const cause = (error as Error).message.replace(/^CronPattern: /, '');
+      // The parser's message can contain a whole field.
+      const cause = shortened((error as Error).message.replace(/^CronPattern: /, ''), MAX_CAUSE_LENGTH);
       return `is invalid (${cause}): ${cause.startsWith('From value') ? "split a range that wraps around, as in '22-23,0-2'" : FORMS}`;
     }
     return undefined;

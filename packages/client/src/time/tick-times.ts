@@ -1,12 +1,15 @@
 /** Turns the pattern and the time zone of a schedule into its ticks. */
 import { invalid } from '../errors/errors.ts';
 import { durationMs, LIMITS, warnOfMonths } from '../protocol/index.ts';
+import { quoted } from '../protocol/printable.ts';
 import { CronTimes } from './cron-times.ts';
 
 export type TickTimes = Pick<CronTimes, 'text' | 'ambiguity' | 'next' | 'latest'>;
 
 const UNITS = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 });
 const MAX_CACHED = 10_000;
+/** Far above any real pattern. Parsing takes many times a pattern's size in memory. */
+const MAX_PATTERN_LENGTH = 65_536;
 
 // Checking a zone and computing a tick in it are slow, and an application may have a schedule for each customer.
 const zones = new Map<string, string>();
@@ -14,6 +17,10 @@ const patterns = new Map<string, CronTimes>();
 
 /** Throws LOCKD_INVALID for a pattern or a zone that is invalid or could be misread. */
 export function tickTimesOf(pattern: string, timeZone: string, nowMs: number): TickTimes {
+  if (pattern.length > MAX_PATTERN_LENGTH)
+    throw invalid(
+      `the pattern ${quoted(pattern)} has ${pattern.length} characters, but at most ${MAX_PATTERN_LENGTH} are allowed`,
+    );
   const zone = cached(zones, timeZone, () => checkTimeZone(timeZone));
   // The listing shows an interval with ` UTC`, and people copy that.
   const [, interval] = /^@every(.*?)(?: UTC)?$/is.exec(pattern.trim()) ?? [];
@@ -34,7 +41,7 @@ function cached<Value>(cache: Map<string, Value>, key: string, create: () => Val
 
 /** The ticks are multiples of the interval since the Unix epoch, so that all instances agree on them. */
 function intervalTimes(pattern: string, intervalMs: number, zone: string): TickTimes {
-  const subject = `the pattern ${JSON.stringify(pattern)}`;
+  const subject = `the pattern ${quoted(pattern)}`;
   const unit = UNITS.find(([, unitMs]) => intervalMs % unitMs === 0);
   if (unit === undefined || intervalMs === 0 || intervalMs > LIMITS.maxKeepMs)
     throw invalid(
@@ -64,5 +71,5 @@ function checkTimeZone(zone: string): string {
       // The zone is unknown. The error is thrown below.
     }
   }
-  throw invalid(`\`timeZone\` ${JSON.stringify(zone)} ${problem}: use a name such as 'Europe/Berlin' or 'UTC'`);
+  throw invalid(`\`timeZone\` ${quoted(zone)} ${problem}: use a name such as 'Europe/Berlin' or 'UTC'`);
 }

@@ -1,3 +1,4 @@
+import { abridged } from '@lockd/client/internal';
 import { printable, printableJson, withoutSecrets } from '@lockd/client/protocol';
 import { formatHostPort, type HostPort, hostPortProblem, splitHostPort } from './addresses.ts';
 import { newPathProblem } from './new-path.ts';
@@ -7,7 +8,7 @@ export class ConfigurationError extends Error {
   override readonly name = 'ConfigurationError';
 
   constructor(message = '', options?: { cause?: unknown }) {
-    super(printable(message), options);
+    super(printable(abridged(message)), options);
   }
 }
 

@@ -3,6 +3,7 @@
 import { invalid } from '../../errors/errors.ts';
 import { canonicalMetadata } from '../../errors/shown.ts';
 import { canonicalName, DURATION_UNITS, durationMs, LIMITS, nameProblem, warnOfMonths } from '../../protocol/index.ts';
+import { quoted } from '../../protocol/printable.ts';
 
 /** Returns the canonical form of a name or key, or throws LOCKD_INVALID. `what` names the argument in the error. */
 export function checkName(name: unknown, what = 'a name'): string {
@@ -54,7 +55,7 @@ export function checkDuration(
 
 /** Formats a value for an error message. `JSON.stringify` cannot show NaN or Infinity, and throws on a bigint. */
 export function shown(value: unknown): string {
-  if (typeof value === 'string') return JSON.stringify(value);
+  if (typeof value === 'string') return quoted(value);
   return typeof value === 'number' || value === null ? String(value) : typeof value;
 }
 

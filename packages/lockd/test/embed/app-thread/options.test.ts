@@ -33,6 +33,10 @@ describe('the options of embed', () => {
       expect(settingsOf({ peers: 'a', [option]: quoted })).toEqual(settingsOf({ peers: 'a', [option]: value }));
   });
 
+  test('the error for a very long value does not repeat it whole', () => {
+    expect(() => settingsOf({ peers: 'a', host: 'a b'.repeat(50_000) })).toThrow(/^`host` .{1,2000}$/);
+  });
+
   test('the entries of `peers` may have quotes, and a pair of quotes alone counts as missing', () => {
     for (const peers of ['"a","b"', '"a,b"'.split(',')])
       expect(settingsOf({ peers })).toEqual(settingsOf({ peers: 'a,b' }));
