@@ -316,6 +316,7 @@ export class NodeService {
       transport.stop(reason);
       turns.stop();
       this.#parts.turnTimer.stop();
+      requests.reads.stop();
       requests.audit.stop();
       await within(environment.clock, DRAIN_MS, this.#parts.activity.history.stop());
     }

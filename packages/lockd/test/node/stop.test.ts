@@ -4,12 +4,13 @@ import { join } from 'node:path';
 import { type LogStorage, levelStorage, StorageError } from '@lockd/raft/node';
 import { until } from '@lockd/testkit';
 import { RawClient } from '@lockd/testkit/raw-client';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { NodeService } from '../../src/node/node-service.ts';
 import { realClock } from '../../src/support/clock.ts';
 import type { FrameSocket } from '../../src/support/frame-socket.ts';
 import { silentLogger } from '../../src/support/log.ts';
 import { TestNodes } from '../support/nodes.ts';
+import { StoppableClock } from '../support/stoppable-clock.ts';
 
 const cleanups: (() => Promise<void>)[] = [];
 afterEach(async () => {
@@ -45,6 +46,25 @@ test.each([1, 3])(
     heir.close();
   },
 );
+
+test('a stopped node has cancelled the timeout of its reads', async () => {
+  const clock = new StoppableClock();
+  const cluster = await TestNodes.start(1, {}, { clock });
+  cleanups.push(() => cluster.stop());
+  const client = await RawClient.connect((await cluster.leader()).clientUrl);
+  const timers = new Set<object>();
+  const after = clock.after.bind(clock);
+  vi.spyOn(clock, 'after').mockImplementation((delayMs, callback) => {
+    const timer = { delayMs, cancel: after(delayMs, () => timers.delete(timer) && callback()) };
+    timers.add(timer);
+    return () => timers.delete(timer) && timer.cancel();
+  });
+  client.send(['inspect', 1, 'x']);
+  await client.next('result');
+  client.close();
+  await cluster.stop();
+  expect([...timers]).toEqual([]);
+});
 
 test('stopping a node reports an error if its final write fails, and the node accepts no more connections', async () => {
   const dataDir = await mkdtemp(join(tmpdir(), 'lockd-stop-'));
