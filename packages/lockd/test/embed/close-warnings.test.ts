@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect, type LockBody, type LockClient } from '@lockd/client';
 import { HANG_MS } from '@lockd/testkit';
-import { beforeAll, expect, test, vi } from 'vitest';
+import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { createNode } from '../../src/embed/create-node.ts';
 import type { EmbeddedNode } from '../../src/embed/thread-bridge/embedded-node.ts';
 import { configurations } from '../support/embedded.ts';
@@ -14,6 +14,13 @@ beforeAll(async () => {
   node = await createNode(members[0] ?? expect.unreachable(), { thread: 'caller' });
   return () => node.stop().then(remove);
 });
+
+/** Returns the warnings so far. As in Node.js, each appears in the next tick. */
+function printedWarnings(): string[] {
+  const printed: string[] = [];
+  vi.spyOn(process, 'emitWarning').mockImplementation((text) => process.nextTick(() => printed.push(String(text))));
+  return printed;
+}
 
 test.each<[string, (client: LockClient, work: LockBody<unknown>) => Promise<unknown>, boolean]>([
   [
@@ -31,12 +38,28 @@ test.each<[string, (client: LockClient, work: LockBody<unknown>) => Promise<unkn
     true,
   ],
 ])('Node.js has printed the warnings when close() resolves, if the work %s', async (what, start, isInside) => {
-  const printed: string[] = [];
-  vi.spyOn(process, 'emitWarning').mockImplementation((text) => process.nextTick(() => printed.push(String(text))));
+  const printed = printedWarnings();
   const client = await connect({ transport: node.localTransport(), releaseTimeout: what === 'hangs' ? 1 : HANG_MS });
+  // Under a lock, `close()` resolves before the session has ended.
+  onTestFinished(() => client.close());
   const work = vi.fn<LockBody<unknown>>(({ signal }) => once(signal, 'abort'));
   void start(client, work);
   await expect.poll(() => work).toHaveBeenCalledTimes(isInside ? 5 : 1);
   const close = () => client.close().then(() => printed.length);
   expect(await (isInside ? client.withLock('handler', close) : close())).toBe(isInside ? 4 : 1);
+});
+
+test('Node.js has printed the warning of an unconfirmed result when close() resolves', async () => {
+  const printed = printedWarnings();
+  const transport = node.localTransport();
+  const open = vi.spyOn(transport, 'open');
+  const client = await connect({ transport, releaseTimeout: 1 });
+  const cutOff = vi.fn<() => void>(() => {
+    for (const { value } of open.mock.results) vi.spyOn(value, 'send').mockReturnValue(undefined);
+  });
+  client.once('unconfirmed', { key: 'k' }, cutOff).catch(() => {});
+  await expect.poll(() => cutOff).toHaveBeenCalled();
+  expect(await client.close({ force: true }).then(() => [...printed])).toEqual([
+    expect.stringContaining('confirmed the result'),
+  ]);
 });

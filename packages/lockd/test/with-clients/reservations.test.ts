@@ -42,18 +42,20 @@ test('the lease of a crashed client expires on time although the leader is resta
   const [dead, waiter] = [await cluster.connect(), await cluster.connect()];
   // With a lock delay, the SDK does not release the lock at the end of the lease. This simulates a crashed process.
   await dead.acquire('x', { lease: '60s', lockDelay: 1 });
-  let at = 0;
-  let grantedAt: number | undefined;
+  const startMs = cluster.date.getTime();
+  let waitedMs: number | undefined;
   void waiter.acquire('x', { wait: '1h' }).then(() => {
-    grantedAt = at;
+    waitedMs = cluster.date.getTime() - startMs;
   });
-  for (; grantedAt === undefined && at < 300; at += 1) {
+  for (let at = 0; waitedMs === undefined && at < 300; at += 1) {
     await cluster.advance('1s');
     if (at % 25 !== 24) continue;
     await cluster.killLeader();
     await cluster.restartNodes();
   }
-  expect(grantedAt).toBeLessThan(90);
+  // The lease, and its grace of a sixth.
+  expect(waitedMs).toBeGreaterThanOrEqual(70_000);
+  expect(waitedMs).toBeLessThan(90_000);
 });
 
 test('inspect() and busy errors report a minHold reservation, and unreserve() ends it', async () => {
