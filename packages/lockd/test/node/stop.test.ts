@@ -49,9 +49,6 @@ test.each([1, 3])(
 
 test('a stopped node has cancelled the timeout of its reads', async () => {
   const clock = new StoppableClock();
-  const cluster = await TestNodes.start(1, {}, { clock });
-  cleanups.push(() => cluster.stop());
-  const client = await RawClient.connect((await cluster.leader()).clientUrl);
   const timers = new Set<object>();
   const after = clock.after.bind(clock);
   vi.spyOn(clock, 'after').mockImplementation((delayMs, callback) => {
@@ -59,6 +56,9 @@ test('a stopped node has cancelled the timeout of its reads', async () => {
     timers.add(timer);
     return () => timers.delete(timer) && timer.cancel();
   });
+  const cluster = await TestNodes.start(1, {}, { clock });
+  cleanups.push(() => cluster.stop());
+  const client = await RawClient.connect((await cluster.leader()).clientUrl);
   client.send(['inspect', 1, 'x']);
   await client.next('result');
   client.close();
