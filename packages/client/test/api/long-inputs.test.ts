@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { checkDuration, checkMetadata } from '../../src/api/options/checks.ts';
 import { checkOptions } from '../../src/api/options/known-options.ts';
 import { tickTimesOf } from '../../src/time/tick-times.ts';
@@ -23,11 +23,4 @@ test.each<[string, () => unknown, string]>([
 ])('the error for a long %s has the rule, and only a part of the input', (_, call, rule) => {
   expect(call).toThrow(rule);
   expect(call).toThrow(/^.{1,2000}$/);
-});
-
-test('the warning for a long option name has only a part of it', () => {
-  const emit = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  checkOptions('acquire', { [LONG]: 1 }, false);
-  expect(String(emit.mock.calls[0]?.[0])).toMatch(/^.{1,2100}It is ignored$/);
-  emit.mockRestore();
 });

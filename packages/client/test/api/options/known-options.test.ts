@@ -11,6 +11,11 @@ afterEach(() => warnings.mockRestore());
 const said = (): string[] => warnings.mock.calls.map(([message]) => String(message));
 
 describe('an unknown option', () => {
+  test('with a very long name is not repeated whole', () => {
+    checkOptions('acquire', { ['x'.repeat(60_000)]: 1 }, false);
+    expect(said()).toEqual([expect.stringMatching(/^.{1,2100}It is ignored$/)]);
+  });
+
   test.each([
     ['acquire', 'ttl', 'lease'],
     ['acquire', 'leaseTime', 'lease'],
