@@ -83,6 +83,7 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'record survived a lost disk',
     'directory set aside',
     'init interrupted',
+    'recovery refused without its survivor',
     'operator followed advice',
     'conflicting grant by a replaced cluster',
     'only voter copied',

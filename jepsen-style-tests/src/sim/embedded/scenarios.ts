@@ -274,7 +274,9 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       while (fleet.pods.length < 3) fleet.start();
       await fleet.pass(chance.between(1000, 6000));
       const request = { replaces, force: true, pauseMs: chance.oneIn(8) ? undefined : SHORT_PAUSE_MS };
+      const [survivor] = fleet.voters;
       if (chance.oneIn(2)) await interruptInit(fleet, request);
+      else if (survivor !== undefined) await restartDuringPause(fleet, request, survivor);
       const { clusterId } = await fleet.operator.init(request);
       await fleet.until('all to follow', 15_000, () =>
         fleet.pods.every((pod) => pod.controller?.report().cluster?.id === clusterId),
@@ -321,6 +323,30 @@ function unusedVolumes(pods: readonly Pod[]): Volume[] {
   return [...new Set(pods.map(({ volume }) => volume))].filter(
     (volume) => volume.record !== undefined && isUnused(volume),
   );
+}
+
+/** Restarts the only survivor while `lockd init` waits, and repeats the command if it fails. Its log must be used. */
+async function restartDuringPause(fleet: Fleet, request: InitRequest, survivor: Pod): Promise<void> {
+  const { chance, operator, context } = fleet;
+  const empty = fleet.pods.find((pod) => pod !== survivor);
+  const first = operator.beginInit(request, empty);
+  const isWaiting = (): boolean => first.lines.some((line) => line.startsWith('Waiting'));
+  await fleet.until('the pause', 120_000, () => !operator.isBusy || isWaiting());
+  if (!operator.isBusy) return;
+  await fleet.pass(chance.below(SHORT_PAUSE_MS - 500));
+  survivor.kill();
+  if (chance.oneIn(3)) await fleet.pass(chance.below(SHORT_PAUSE_MS));
+  else await operator.finish();
+  const returned = fleet.start({ volume: survivor.volume });
+  await operator.finish();
+  if (first.outcome instanceof InitError) {
+    context.counters.add('recovery refused without its survivor');
+    await fleet.until('the survivor to listen', 15_000, () => returned.controller !== undefined);
+    const second = operator.beginInit(request, empty);
+    await operator.finish();
+    expectThat(!(second.outcome instanceof InitError), 'a repeated recovery succeeds');
+  }
+  expectThat(context.judge.newest?.source !== undefined, 'a recovery keeps the log that it has seen');
 }
 
 /** Starts `lockd init` and kills it at a random step. Sometimes also kills and restarts an instance. */
