@@ -173,12 +173,12 @@ export class ListedFleet extends Fleet {
       await operator.followAdvice(this.listed.map(({ volume }) => volume));
       await operator.finish();
       context.judge.confirmedUs = undefined;
-      if (!this.#deleteStaleDirectory()) attempt++;
+      if (!this.#renameStaleDirectory()) attempt++;
     }
   }
 
   /** Follows that advice of `lockd init` only for an old disk that had returned before the list changed. */
-  #deleteStaleDirectory(): boolean {
+  #renameStaleDirectory(): boolean {
     const stale = this.operator.staleDirectory;
     const machine = this.listed.find(
       ({ host, volume }) => host === stale?.host && volume.record?.cluster.id === stale.clusterId,

@@ -36,11 +36,12 @@ export class Operator {
     return this.#last !== undefined && this.#last.outcome === undefined;
   }
 
-  /** The machine whose data directory the last command has advised to delete, and the cluster in that directory. */
+  /** The machine whose data directory the last command has advised to rename, and the cluster in that directory. */
   get staleDirectory(): { readonly host: string; readonly clusterId: string } | undefined {
     const outcome = this.#last?.outcome;
     const message = outcome instanceof InitError ? outcome.message : '';
-    const [, host, clusterId] = /^([^:]+):\d+ belongs to cluster ([\w-]+),.* stale data directory/.exec(message) ?? [];
+    const [, host, clusterId] =
+      /^([^:]+):\d+ belongs to cluster ([\w-]+),.* rename its data directory/.exec(message) ?? [];
     return host === undefined || clusterId === undefined ? undefined : { host, clusterId };
   }
 

@@ -254,7 +254,7 @@ function nextSteps(
     ...(others.length === 0
       ? []
       : [
-          `  2. Start ${others.join(' and ')} with empty data directories.`,
+          `  2. Start ${others.join(' and ')} with empty data directories. Rename their old ones, which may have newer data.`,
           `  3. Promote them: ${others.map((other) => `lockd member promote ${other} --wait`).join('; ')}`,
         ]),
     isSuccessor && name !== THIS_MACHINE

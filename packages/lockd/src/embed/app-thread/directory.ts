@@ -175,6 +175,9 @@ export function readRecord(dataDir: string, name: string): string | undefined {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
     throw error;
   }
-  if (text === '') throw new Error(`${path} is empty: restore it, or stop all processes and delete the directory`);
+  if (text === '')
+    throw new Error(
+      `${path} is empty: restore it, or stop all processes and rename the directory, whose records are then no longer used`,
+    );
   return text;
 }

@@ -176,7 +176,7 @@ describe('the state of an instance without a leader', () => {
       probeOf('x y*'),
       { dataDir: '/data' },
       'no-quorum',
-      /join cluster y .* delete \/data$/,
+      /join cluster y .* rename \/data\. .*#choose-between-two-clusters$/,
     ],
   ])(
     'an embedded instance without a leader reports a state and a reason that match what peer discovery found (case: %s)',

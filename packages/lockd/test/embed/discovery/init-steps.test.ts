@@ -152,6 +152,16 @@ describe('values that depend on all instances', () => {
     },
   );
 
+  test.each([
+    [OLD.id, 'b:7101 belongs to cluster other, which was created before cluster old'],
+    [UNRELATED.id, 'a:7101 belongs to cluster old, which was created after cluster other'],
+  ])('beside an unrelated cluster, --replaces %s names the later one, and advises a rename', async (replaces, text) => {
+    const world = new World(survivor('a'), survivor('b', { cluster: UNRELATED }));
+    const { outcome } = await init(world, { replaces, force: true });
+    expect(outcome).toMatchObject(failure('initialized', text));
+    expect((outcome as Error).message).toMatch(/^(?!.*delete).*rename its data directory.*#choose-between-two/);
+  });
+
   test('a plain lockd init does not recommend --replaces if any instance has a leader', async () => {
     const world = new World(survivor('a'), survivor('b', { leader: clientOf('x'), leaderlessMs: 0 }));
     expect((await init(world, {})).outcome).toMatchObject(failure('initialized', 'has a leader at x:7101'));

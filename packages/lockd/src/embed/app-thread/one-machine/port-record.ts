@@ -61,7 +61,7 @@ export function directoryOfPort(port: number, own: string, mode: 'read' | 'updat
   if (!hasIdentity(own)) return { dataDir: recorded };
   return {
     dataDir: own,
-    warning: `port ${port} has two sets of locks and \`once\` records: this process uses ${own}, and processes with another HOME or XDG_STATE_HOME use ${recorded}. Stop them all, and delete the directory that you do not need`,
+    warning: `port ${port} has two sets of locks and \`once\` records: this process uses ${own}, and processes with another HOME or XDG_STATE_HOME use ${recorded}. Stop them all, keep the directory with which the application has run its jobs, and rename the other`,
   };
 }
 

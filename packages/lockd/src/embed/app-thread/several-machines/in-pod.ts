@@ -112,7 +112,7 @@ export class InPod {
       const path = join(this.#settings.dataDir, POD_FILE);
       throw new NodeStartError(
         'data-directory',
-        `cannot use ${path} (${(error as Error).message}): delete the pod`,
+        `cannot use ${path} (${(error as Error).message}): while the cluster has a leader, delete the pod. Otherwise repair or remove only that file, because this pod may have the newest log`,
         error,
       );
     }

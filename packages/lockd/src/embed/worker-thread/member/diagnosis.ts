@@ -10,6 +10,7 @@ import {
   describeSharedAddress,
   describeSplit,
   describeUnreachable,
+  HOW_TO_CHOOSE,
 } from '../../discovery/discovery-result.ts';
 import { type Report, SHUTTING_DOWN } from '../../discovery/protocol.ts';
 import type { InstanceState } from './controller-policy.ts';
@@ -138,7 +139,8 @@ function describeLeaderless(
 ): string {
   const noLeader = `this instance reaches no leader of cluster ${cluster.id}`;
   if (rivals.length > 0) {
-    const remedy = dataDir === undefined ? 'restart this instance' : `stop this instance and delete ${dataDir}`;
+    const remedy =
+      dataDir === undefined ? 'restart this instance' : `stop this instance, and rename ${dataDir}. ${HOW_TO_CHOOSE}`;
     return `${noLeader}, to which it belongs. If that cluster runs nowhere else, join cluster ${rivals.join(' or ')} instead: ${remedy}`;
   }
   if (outage?.cause === 'restored')

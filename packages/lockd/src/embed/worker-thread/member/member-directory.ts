@@ -59,7 +59,9 @@ export class MemberDirectory implements MemberStore {
       if (error.code !== 'ENOENT') throw error;
     });
     if (record === undefined)
-      throw new Error(`${file} is missing or corrupt. While the cluster has a leader, delete ${this.path}`);
+      throw new Error(
+        `${file} is missing or corrupt. While the cluster has a leader, rename ${this.path}. Otherwise start the other instances first, because it may have the newest log`,
+      );
     return record;
   }
 

@@ -104,7 +104,7 @@ function objectionTo(
 function foreignClusterIn(pod: Pod, reports: readonly Report[], lost: ClusterRecord | undefined): string | undefined {
   const cluster = reports.find((report) => report.pod?.uid === pod.uid)?.cluster ?? undefined;
   if (cluster === undefined || lost === undefined || cluster.id === lost.id || isLater(lost, cluster)) return undefined;
-  return `belongs to cluster ${cluster.id}, which is unrelated to cluster ${lost.id}. Delete the pods of one of them`;
+  return `belongs to cluster ${cluster.id}, which is unrelated to the later cluster ${lost.id}. A pod's data ends with the pod, so keep the cluster that the application has been using, and delete the pods of the other`;
 }
 
 /** Returns the voters according to the instance with the highest log index. Empty if no instance knows them. */
