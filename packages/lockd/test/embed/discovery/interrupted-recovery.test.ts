@@ -47,14 +47,14 @@ describe.each<[string, (survivor: Instance, freeze: () => void) => void]>([
   [
     'while it reads its log',
     ({ store }, freeze) => {
-      const { readLog } = store;
+      const readLog = store.readLog.bind(store);
       vi.spyOn(store, 'readLog').mockImplementationOnce(() => (freeze(), readLog()));
     },
   ],
   [
     'while it writes the new log',
     ({ store }, freeze) => {
-      const { create } = store;
+      const create = store.create.bind(store);
       vi.spyOn(store, 'create').mockImplementationOnce((record, fill) => (freeze(), create(record, fill)));
     },
   ],

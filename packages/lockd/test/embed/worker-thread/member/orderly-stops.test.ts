@@ -119,11 +119,11 @@ describe('member.left', () => {
 
   test('fails the recovery if it cannot be read after the preview has named it', async () => {
     const b = await survivor();
-    fleet.onInitLine = (line) =>
-      line.startsWith('Likely') && vi.spyOn(b.left, 'readLog').mockRejectedValue(new Error('EIO'));
+    const readLog = vi.spyOn(b.left, 'readLog');
+    fleet.onInitLine = (line) => line.startsWith('Likely') && readLog.mockRejectedValue(new Error('EIO'));
     await expect(b.replace()).rejects.toThrow(/member.left of b:7101.*b:7101 responds, but that log is missing/);
     fleet.onInitLine = undefined;
-    vi.mocked(b.left.readLog).mockRestore();
+    readLog.mockRestore();
     await b.replace();
     expect(fleet.initLines.join()).toContain('Recovering from /data/member.left');
   });
