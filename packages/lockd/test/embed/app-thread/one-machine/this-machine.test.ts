@@ -167,7 +167,7 @@ describe('starting', () => {
     writeFileSync(join(dataDir, 'token'), '\n');
     await expect(start()).rejects.toMatchObject({
       code: 'data-directory',
-      message: expect.stringMatching(/is empty.*directory$/),
+      message: expect.stringMatching(/is empty.*rename the directory/),
     });
   });
 
