@@ -1,6 +1,5 @@
 /** Validates the arguments of `tick.each`, and the IDs of its items. */
 import { invalid } from '../../errors/errors.ts';
-import { shortened } from '../../protocol/index.ts';
 import type { EachLock } from '../held-lock.ts';
 import { checkName, shown } from '../options/checks.ts';
 import type { EachOptions } from '../options/each-options.ts';
@@ -18,7 +17,6 @@ export interface EachSettings {
   readonly body: (item: unknown, lock: EachLock) => unknown;
 }
 
-const MAX_SHOWN_LENGTH = 100;
 const USAGE = "as in each('send', customers, { id: (customer) => customer.id }, fn)";
 
 /** Throws LOCKD_INVALID. */
@@ -26,7 +24,7 @@ export function eachSettingsOf([step, items, options, body]: readonly unknown[])
   if (typeof step !== 'string' || step === '') throw invalid(`\`each\` needs the name of its step first, ${USAGE}`);
   if (step.includes('/'))
     throw invalid(
-      `the name of a step must not contain "/", as ${shown(shortened(step, MAX_SHOWN_LENGTH))} does: use a fixed name, and put what varies into the ID`,
+      `the name of a step must not contain "/", as ${shown(step)} does: use a fixed name, and put what varies into the ID`,
     );
   checkItems(items);
   if (typeof options !== 'object' || options === null || typeof body !== 'function')
