@@ -1,7 +1,7 @@
 // Builds the program of docs/guides/web-service.md against the packed archive, and runs it with PostgreSQL.
 
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -69,6 +69,11 @@ class Instance extends Subprocess {
 
   get log() {
     return jsonLines(this.stdout);
+  }
+
+  /** What plugins.cjs has reported. */
+  get events() {
+    return this.log.flatMap(({ event }) => event ?? []);
   }
 
   /** The status is 0 if the connection fails. */
@@ -167,6 +172,20 @@ async function checkTelemetry(instances) {
   expect(roots).toEqual(new Set(['GET', 'POST', 'lockd run report']));
 }
 
+/** Starts the Fastify service with plugins.cjs, and registers its plugins before the line that begins with `line`. */
+async function startWithPlugins(line) {
+  const program = readFileSync(join(project, 'fastify.js'), 'utf8')
+    .replace('await app.listen(', 'addWork(app, service);\n$&')
+    .replace(line, 'await registerPlugins(app);\n$&');
+  writeFileSync(
+    join(project, 'with-plugins.js'),
+    `import { addWork, registerPlugins } from './plugins.cjs';\n${program}`,
+  );
+  const instance = new Instance('with-plugins', await reservePorts(4), 'this-machine');
+  await instance.event('item-started', WAIT_MS);
+  return instance;
+}
+
 describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('the guide (needs PostgreSQL)', () => {
   beforeAll(async () => {
     work = mkdtempSync(join(tmpdir(), 'lockd-service-'));
@@ -175,12 +194,13 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
       ...instrumented(Object.fromEntries(files)),
       'package.json': '{ "type": "module" }',
     });
-    cpSync(join(import.meta.dirname, 'web-service-observer.cjs'), join(project, 'observer.cjs'));
+    for (const name of ['observer.cjs', 'plugins.cjs'])
+      cpSync(join(import.meta.dirname, `web-service-${name}`), join(project, name));
     const libraries = [...GUIDE.matchAll(/^npm install (?:-D )?(.*)/gm)].flatMap(([, names]) => names.split(' '));
     const telemetry = ['prom-client@15', ...TELEMETRY.map((name) => `@opentelemetry/${name}`)];
     await execute(
       'npm',
-      ['install', '--no-audit', '--ignore-scripts', installable, ...libraries, ...telemetry],
+      ['install', '--no-audit', '--ignore-scripts', installable, ...libraries, ...telemetry, '@fastify/postgres@6'],
       project,
     );
     await execute(binary(project, 'tsc'), [], project);
@@ -257,6 +277,31 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     const harmless = /^(?:|\{"requestId":"[\w-]+"\}|.*"message":"Service Unavailable".*)$/;
     expect([refused, ...failures].filter(({ text }) => !harmless.test(text))).toEqual([]);
     console.log(`${balances.length} credits were acknowledged, and the balance is ${rows[0].balance}`);
+  });
+
+  test.for([
+    ['first', 'const service ='],
+    ['last', 'await app.listen('],
+  ])('plugins that are registered %s close after the open request and the running item', async ([order, line]) => {
+    const instance = await startWithPlugins(line);
+    const late = fetch(`http://127.0.0.1:${instance.port + 3}/late/${order}`, { method: 'POST' });
+    await instance.event('request-open', WAIT_MS);
+    const exited = instance.shutDown();
+    const response = await late;
+    expect(await response.json()).toEqual({ balance: 1 });
+    expect(await exited).toBe(0);
+    expect(instance.events).toEqual(['item-started', 'request-open', 'item-finished', 'plugin-closed']);
+    // Otherwise a load balancer would keep sending requests on this connection.
+    expect(response.headers.get('connection')).toBe('close');
+  });
+
+  test('an open event stream prevents neither the running item from finishing nor the exit', async () => {
+    const instance = await startWithPlugins('await app.listen(');
+    const stream = await fetch(`http://127.0.0.1:${instance.port + 3}/events`);
+    const cutOff = expect(stream.text()).rejects.toThrow('terminated');
+    expect(await instance.shutDown()).toBe(0);
+    expect(instance.events).toContain('item-finished');
+    await cutOff;
   });
 
   test.for([
