@@ -1,6 +1,6 @@
 /** Installs the packed archive into copies of examples/frameworks, and runs them as their guides describe. */
 
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
@@ -11,7 +11,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { lockd, neighbouringPorts, until } from '../../tools/testkit/index.js';
+import {
+  type DatabaseServer,
+  installedServers,
+  type ServerProgram,
+  startServer,
+} from '../../examples/databases/src/servers.ts';
+import { freePorts, jsonLines, lockd, neighbouringPorts, Subprocess, until } from '../../tools/testkit/index.js';
+import { codeSpansOf, pages } from '../documentation/pages.ts';
 import { installable } from './archive.ts';
 
 const EXAMPLES = fileURLToPath(new URL('../../examples/frameworks', import.meta.url));
@@ -33,10 +40,10 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
 
-async function install(example: string): Promise<string> {
-  const cwd = join(folder, example);
+async function install(example: string, ...libraries: string[]): Promise<string> {
+  const cwd = join(mkdtempSync(join(folder, 'project-')), example);
   cpSync(join(EXAMPLES, example), cwd, { recursive: true });
-  await execute('npm', ['install', '--no-audit', '--no-fund', '--include=dev', installable], { cwd });
+  await execute('npm', ['install', '--no-audit', '--no-fund', '--include=dev', installable, ...libraries], { cwd });
   return cwd;
 }
 
@@ -182,6 +189,20 @@ async function sessionsAfterEdit(cwd: string, script: string, setup: string, han
   return nodes[0]?.sessions;
 }
 
+/** Adds the modules and providers of frameworks-connections.cjs to the AppModule of the built NestJS example. */
+function addConnections(dist: string): void {
+  cpSync(fileURLToPath(new URL('frameworks-connections.cjs', import.meta.url)), join(dist, 'connections.cjs'));
+  const spans = codeSpansOf(pages.get('docs/guides/nestjs.md') ?? '');
+  const workerHook = spans.find((span) => span.includes('this.worker.close()')) ?? '';
+  const main = readFileSync(join(dist, 'main.js'), 'utf8')
+    .replace('imports: [LocksModule]', 'imports: arranged.imports')
+    .replace('providers: [ReportsService]', 'providers: [ReportsService, ...arranged.providers]');
+  const head = `import { setTimeout as sleep } from 'node:timers/promises';
+    import { arrange } from './connections.cjs';
+    const arranged = arrange(await import('./locks.module.js'), { ${workerHook} });`;
+  writeFileSync(join(dist, 'main.js'), `${head}\n${main}`);
+}
+
 describe('Next.js', { timeout: BUILD_MS }, () => {
   let project: string;
   beforeAll(async () => {
@@ -227,4 +248,52 @@ describe('NestJS', { timeout: BUILD_MS }, () => {
   test('a NestJS restart in watch mode does not leak a lockd session', async () => {
     expect(await sessionsAfterEdit(project, 'dev', 'dist/locks.module.js', 'dist/orders.controller.js')).toBe(1);
   });
+});
+
+const postgres = installedServers().find(({ name }) => name === 'PostgreSQL');
+const hasServers = postgres !== undefined && spawnSync('redis-server', ['--version']).error === undefined;
+const isSkipped = !hasServers && process.env['CI_REQUIRE_ALL'] !== '1';
+
+describe.skipIf(isSkipped)('NestJS with TypeORM and BullMQ (needs PostgreSQL and Redis)', { timeout: BUILD_MS }, () => {
+  let project: string;
+  let database: DatabaseServer;
+  let redis: Subprocess;
+  let redisPort: number;
+
+  beforeAll(async () => {
+    const libraries = ['@nestjs/typeorm@12', 'typeorm@1', 'pg@8', '@nestjs/bullmq@12', 'bullmq@6', 'ioredis@6'];
+    project = await install('nestjs', ...libraries);
+    await build(project);
+    addConnections(join(project, 'dist'));
+    database = await startServer(postgres as ServerProgram);
+    [redisPort] = (await freePorts(1)) as [number];
+    redis = new Subprocess('redis-server', ['--bind', '127.0.0.1', '--port', `${redisPort}`, '--save', ''], {
+      cwd: folder,
+    });
+    await redis.until('Redis to start', () => redis.stdout.includes('Ready to accept connections'));
+  }, BUILD_MS);
+  afterAll(() => Promise.all([database?.stop(), redis?.stop()]));
+
+  const arrangements = [false, true].flatMap((isGlobal) =>
+    [false, true].flatMap((isFirst) => [false, true].map((isNested) => ({ isGlobal, isFirst, isNested }))),
+  );
+  test.each(arrangements)(
+    'with LocksModule arranged as %j, a message, a request and a running item all finish during the shutdown',
+    async (arrangement) => {
+      const application = new Application(project, 'start', await neighbouringPorts(3), {
+        LOCKD_PEERS: 'this-machine',
+        ARRANGEMENT: JSON.stringify({ ...arrangement, database: database.socket, redis: redisPort }),
+      });
+      const reported = (event: string) => until(event, () => application.output.includes(`"${event}"`), WAIT_MS);
+      await application.serves();
+      const late = application.post('/late');
+      await Promise.all(['message-started', 'request-started'].map(reported));
+      application.child.kill('SIGTERM');
+      await Promise.all([late, once(application.child, 'close')]);
+      const events = ['message', 'request', 'TypeORM', 'BullMQ', 'pool'];
+      // The stopped worker must not start the message that the item adds.
+      expect(jsonLines(application.output).slice(2)).toEqual(events.map((event) => ({ event, outcome: 'ok' })));
+      expect(application.child.signalCode).toBe('SIGTERM');
+    },
+  );
 });

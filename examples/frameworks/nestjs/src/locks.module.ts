@@ -1,4 +1,4 @@
-import { Inject, Module, type OnApplicationShutdown, type OnModuleDestroy } from '@nestjs/common';
+import { Inject, Injectable, Module, type OnApplicationShutdown, type OnModuleDestroy } from '@nestjs/common';
 import { type EmbeddedClient, embed } from 'lockd';
 
 export const LOCKS = Symbol('locks');
@@ -16,8 +16,8 @@ async function openLocks(): Promise<EmbeddedClient> {
   return locks;
 }
 
-@Module({ providers: [{ provide: LOCKS, useFactory: openLocks }], exports: [LOCKS] })
-export class LocksModule implements OnModuleDestroy, OnApplicationShutdown {
+@Injectable()
+export class LocksShutdown implements OnModuleDestroy, OnApplicationShutdown {
   constructor(@Inject(LOCKS) private readonly locks: EmbeddedClient) {}
 
   onModuleDestroy(): void {
@@ -28,3 +28,6 @@ export class LocksModule implements OnModuleDestroy, OnApplicationShutdown {
     await this.locks.close({ drain: Number(process.env.DRAIN_MS ?? 3000), handover: '8s' });
   }
 }
+
+@Module({ providers: [{ provide: LOCKS, useFactory: openLocks }, LocksShutdown], exports: [LOCKS] })
+export class LocksModule {}

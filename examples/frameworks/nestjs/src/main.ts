@@ -1,6 +1,6 @@
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { LocksModule } from './locks.module.js';
+import { LocksModule, LocksShutdown } from './locks.module.js';
 import { OrdersController } from './orders.controller.js';
 import { ReportsService } from './reports.service.js';
 
@@ -11,6 +11,10 @@ import { ReportsService } from './reports.service.js';
 })
 class AppModule {}
 
-const app = await NestFactory.create(AppModule);
+// NestJS shuts the root module down first. Add your own modules and providers to AppModule, not here.
+@Module({ imports: [AppModule, LocksModule], providers: [LocksShutdown] })
+class RootModule {}
+
+const app = await NestFactory.create(RootModule);
 app.enableShutdownHooks();
 await app.listen(process.env.PORT ?? 3000, process.env.HOST ?? '127.0.0.1');
