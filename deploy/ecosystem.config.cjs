@@ -21,6 +21,9 @@ module.exports = {
       // PM2 sends SIGKILL this long after SIGINT. It must cover that handler, because a killed process keeps its locks
       // until its session expires. The default is 1.6 s.
       kill_timeout: 30_000,
+      // By default, PM2 also signals the application's child processes, which fails the jobs that wait for them. With
+      // this setting, it never stops them: pass the job's `signal` to spawn(). `script` must not be npm or a shell.
+      treekill: false,
     },
   ],
 };

@@ -19,7 +19,8 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, test } from 'vitest';
 import { connect } from '../../packages/client/src/index.ts';
 import { root } from '../../scripts/lib/root.mjs';
-import { reservePorts, Subprocess, waitFor } from '../../tools/testkit/index.js';
+import { reservePorts, Subprocess, until, waitFor } from '../../tools/testkit/index.js';
+import { pages, snippetsOf } from '../documentation/pages.ts';
 
 const NOBODY = 65_534;
 const SHOP = join(root, 'examples/web-shop');
@@ -81,6 +82,31 @@ test(
   'PM2 reloads the example application with ecosystem.config.cjs without having to kill a process',
   withTools(reloadsUnderPm2),
 );
+test(
+  'PM2 with ecosystem.config.cjs lets the child process of a job finish during a reload',
+  withTools(sparesChildUnderPm2),
+);
+test(
+  'systemd accepts the unit for applications, which sends SIGTERM only to a directly started Node.js',
+  withTools(() => {
+    const page = 'docs/deploy/vms.md';
+    const { text } = snippetsOf(page, pages.get(page)).find((snippet) => snippet.text.includes('[Service]'));
+    assert.match(text, /^\[Service\]\n[^[]*^KillMode=mixed$/m);
+    assert.match(text, /^ExecStart=\/usr\/bin\/node /m);
+    const unit = join(work, 'shop.service');
+    writeFileSync(unit, text.replace('/usr/bin/node', process.execPath));
+    run('systemd-analyze', ['verify', '--man=no', unit]);
+  }),
+);
+test('each guide and deployment page that mentions PM2 names kill_timeout', () => {
+  const mentioning = [...pages].filter(
+    ([page, text]) => /^docs\/(?:start|guides|deploy)\//.test(page) && text.includes('PM2'),
+  );
+  assert.deepEqual(
+    mentioning.flatMap(([page, text]) => (text.includes('`kill_timeout`') ? [] : page)),
+    [],
+  );
+});
 
 /** Skips the test if a program that it runs is missing, unless `CI_REQUIRE_ALL` is set. */
 function withTools(body) {
@@ -95,9 +121,9 @@ function withTools(body) {
   };
 }
 
-function run(command, args, env = {}) {
+function run(command, args, env = {}, cwd = work) {
   return execFileSync(command, args, {
-    cwd: work,
+    cwd,
     encoding: 'utf8',
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -275,33 +301,53 @@ async function runsUnderCompose() {
   }
 }
 
-/** Starts and reloads the example shop. Every old process must exit by itself. */
-async function reloadsUnderPm2() {
-  const home = join(work, 'pm2');
-  mkdirSync(home);
+/** Runs `body` with a PM2 daemon of its own, in a folder that has ecosystem.config.cjs, and `program` as its script. */
+async function withPm2(program, body) {
+  const folder = mkdtempSync(join(work, 'pm2-'));
   // Without this file and the variable below, PM2 contacts its vendor to check its version.
-  writeFileSync(join(home, 'touch'), '');
-  cpSync(deploy('ecosystem.config.cjs'), join(work, 'ecosystem.config.cjs'));
-  writeFileSync(join(work, 'server.js'), `import(${JSON.stringify(pathToFileURL(join(SHOP, 'server.js')))});`);
+  writeFileSync(join(folder, 'touch'), '');
+  cpSync(deploy('ecosystem.config.cjs'), join(folder, 'ecosystem.config.cjs'));
+  writeFileSync(join(folder, 'server.js'), `import(${JSON.stringify(pathToFileURL(program))});`);
   const port = await reservePorts(2);
   const env = {
-    ...{ PM2_HOME: home, PM2_DISABLE_VERSION_CHECK: '1', XDG_STATE_HOME: join(work, 'machine') },
+    ...{ PM2_HOME: folder, PM2_DISABLE_VERSION_CHECK: '1', XDG_STATE_HOME: join(folder, 'machine') },
     // Use a HOME that does not exist, so that lockd does not record this test's data directory in a home directory.
     HOME: '/nonexistent',
     ...{ LOCKD_PEERS: 'this-machine', LOCKS_PORT: port, HOST: '127.0.0.1', PORT: port + 1 },
   };
   run('pm2', ['ping'], env);
   try {
+    await body({
+      folder,
+      httpPort: port + 1,
+      pm2: (command) => run('pm2', [command, 'ecosystem.config.cjs'], env, folder),
+    });
+  } finally {
+    run('pm2', ['kill'], env);
+  }
+}
+
+/** Starts and reloads the example shop. Every old process must exit by itself. */
+function reloadsUnderPm2() {
+  return withPm2(join(SHOP, 'server.js'), async ({ folder, httpPort, pm2 }) => {
     for (const command of ['start', 'reload']) {
-      run('pm2', [command, 'ecosystem.config.cjs'], env);
-      await retried(() => expectOk(port + 1, '/readyz'));
+      pm2(command);
+      await retried(() => expectOk(httpPort, '/readyz'));
     }
-    const log = readFileSync(join(home, 'pm2.log'), 'utf8');
+    const log = readFileSync(join(folder, 'pm2.log'), 'utf8');
     const exits = [...log.matchAll(/exited with code \[(\w+)\] via signal \[(\w+)\]/g)].map(([, ...exit]) =>
       exit.join(),
     );
     assert.deepEqual(exits, Array(4).fill('0,SIGINT'));
-  } finally {
-    run('pm2', ['kill'], env);
-  }
+  });
+}
+
+function sparesChildUnderPm2() {
+  return withPm2(join(import.meta.dirname, 'deployment-job.cjs'), async ({ folder, pm2 }) => {
+    const history = join(folder, 'history');
+    pm2('start');
+    await until('the child process', () => existsSync(history));
+    pm2('reload');
+    assert.equal(readFileSync(history, 'utf8'), 'started\nended with 0\n');
+  });
 }
