@@ -1,28 +1,25 @@
 // An application for PM2. One of its processes runs a job, whose child process lasts into that process's shutdown.
 const { spawn } = require('node:child_process');
-const { once } = require('node:events');
+const events = require('node:events');
 const { appendFileSync } = require('node:fs');
-const { join } = require('node:path');
 const { embed } = require('lockd');
 
-const record = (line) => appendFileSync(join(process.env.PM2_HOME, 'history'), `${line}\n`);
+const record = (line) => appendFileSync(`${process.env.PM2_HOME}/history`, `${line}\n`);
 
 async function main() {
   const locks = await embed({ peers: 'this-machine', port: process.env.LOCKS_PORT });
   let child;
-  process.on('SIGINT', async () => {
-    const closed = locks.close({ drain: '20s' });
+  process.on('SIGINT', () => {
+    void locks.close({ drain: '20s' }).then(() => process.exit());
     // PM2 signals a process's children before the process itself.
     child?.stdin.end();
-    await closed;
-    process.exit();
   });
   await locks.cluster.settled();
   process.send('ready');
   await locks.once('dump', { key: '1', wait: Infinity }, async () => {
     child = spawn('cat');
     record('started');
-    const [code, signal] = await once(child, 'exit');
+    const [code, signal] = await events.once(child, 'exit');
     record(`ended with ${signal ?? code}`);
   });
 }

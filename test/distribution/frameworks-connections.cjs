@@ -1,5 +1,5 @@
 // What a reader adds to the NestJS example: TypeORM, BullMQ, a pool of their own, and work that lasts into the shutdown.
-const { once } = require('node:events');
+const events = require('node:events');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { BullModule, getQueueToken, Processor, WorkerHost } = require('@nestjs/bullmq');
 const { Global, Inject, Module } = require('@nestjs/common');
@@ -64,7 +64,7 @@ exports.arrange = ({ LocksModule, LOCKS }, workerHooks) => {
         response.json({});
       });
       // This item uses the connections after `locks.close()` has begun, which ends the term.
-      const closing = locks.election('probe').run((term) => once(term.signal, 'abort'));
+      const closing = locks.election('probe').run((term) => events.once(term.signal, 'abort'));
       async function item() {
         await queue.add('before', {});
         await closing;

@@ -191,7 +191,7 @@ async function sessionsAfterEdit(cwd: string, script: string, setup: string, han
 
 /** Adds the modules and providers of frameworks-connections.cjs to the AppModule of the built NestJS example. */
 function addConnections(dist: string): void {
-  cpSync(fileURLToPath(new URL('frameworks-connections.cjs', import.meta.url)), join(dist, 'connections.cjs'));
+  cpSync(join(import.meta.dirname, 'frameworks-connections.cjs'), join(dist, 'connections.cjs'));
   const spans = codeSpansOf(pages.get('docs/guides/nestjs.md') ?? '');
   const workerHook = spans.find((span) => span.includes('this.worker.close()')) ?? '';
   const main = readFileSync(join(dist, 'main.js'), 'utf8')

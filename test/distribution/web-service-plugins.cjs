@@ -1,5 +1,5 @@
 // What a reader adds to the guide's fastify.ts: plugins with `onClose` hooks, and work that lasts into the shutdown.
-const { once } = require('node:events');
+const events = require('node:events');
 const { setTimeout: sleep } = require('node:timers/promises');
 
 const report = (event) => console.log(JSON.stringify({ event }));
@@ -11,17 +11,18 @@ exports.registerPlugins = async (app) => {
 
 exports.addWork = (app, { locks, credit }) => {
   // This request takes its lock after the shutdown has begun.
-  app.post('/late/:id', async (request) => {
+  async function late(id) {
     report('request-open');
     while (app.server.listening) await sleep(20);
     // Launchers often repeat the signal.
     process.kill(process.pid, 'SIGTERM');
-    return credit(request.params.id);
-  });
+    return credit(id);
+  }
+  app.post('/late/:id', (request) => late(request.params.id));
   app.get('/events', (_, reply) => void reply.raw.writeHead(200).write('open'));
 
   // This item uses the plugin's pool after `locks.close()` has begun, which ends the term.
-  const closing = locks.election('probe').run((term) => once(term.signal, 'abort'));
+  const closing = locks.election('probe').run((term) => events.once(term.signal, 'abort'));
   async function item() {
     report('item-started');
     await closing;

@@ -284,24 +284,28 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     ['last', 'await app.listen('],
   ])('plugins that are registered %s close after the open request and the running item', async ([order, line]) => {
     const instance = await startWithPlugins(line);
-    const late = fetch(`http://127.0.0.1:${instance.port + 3}/late/${order}`, { method: 'POST' });
+    const late = instance.request('POST', `/late/${order}`);
     await instance.event('request-open', WAIT_MS);
-    const exited = instance.shutDown();
-    const response = await late;
-    expect(await response.json()).toEqual({ balance: 1 });
-    expect(await exited).toBe(0);
+    expect(await instance.shutDown()).toBe(0);
+    expect(await late).toEqual({ status: 200, text: '{"balance":1}' });
     expect(instance.events).toEqual(['item-started', 'request-open', 'item-finished', 'plugin-closed']);
-    // Otherwise a load balancer would keep sending requests on this connection.
-    expect(response.headers.get('connection')).toBe('close');
+  });
+
+  test('a response during the shutdown ends its keep-alive connection', async () => {
+    const instance = await startWithPlugins('await app.listen(');
+    const late = fetch(`http://127.0.0.1:${instance.port + 3}/late/keep-alive`, { method: 'POST' });
+    await instance.event('request-open', WAIT_MS);
+    expect(await instance.shutDown()).toBe(0);
+    expect((await late).headers.get('connection')).toBe('close');
   });
 
   test('an open event stream prevents neither the running item from finishing nor the exit', async () => {
     const instance = await startWithPlugins('await app.listen(');
     const stream = await fetch(`http://127.0.0.1:${instance.port + 3}/events`);
-    const cutOff = expect(stream.text()).rejects.toThrow('terminated');
+    const ending = stream.text().catch(({ message }) => message);
     expect(await instance.shutDown()).toBe(0);
     expect(instance.events).toContain('item-finished');
-    await cutOff;
+    expect(await ending).toBe('terminated');
   });
 
   test.for([
