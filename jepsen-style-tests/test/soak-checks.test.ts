@@ -23,6 +23,7 @@ const outage: Entry = { type: 'fault', causes: ['outage'] };
 const closed: Entry = { type: 'closed' };
 const lost = message('error LOCKD_LOST');
 const created = (id: string): Entry => message('warning LOCKD_NEW_CLUSTER', `cluster ${id} was created automatically`);
+const refused = (text: string): Entry => message('warning LOCKD_JOBS_REFUSED', text);
 const counted = message('warning LOCKD_LOST', '(2 times since the last warning)');
 
 type Case = [what: string, isViolation: boolean, entries: Entry[]];
@@ -152,6 +153,15 @@ test.each<Case>([
   ['lost data in an outage', true, [outage, message('warning LOCKD_SEVERAL_DATA_DIRS')]],
   ['the creation of a second cluster', true, [outage, created('a'), created('b')]],
   ['a closed client without SIGTERM', true, [outage, message('error LOCKD_CLOSED')]],
+  ['a crashed tick in an outage', false, [outage, message('warning LOCKD_SCHEDULE_REPEATED')]],
+  [
+    'a crashed tick in a deploy',
+    true,
+    [{ type: 'fault', causes: ['stop'] }, message('warning LOCKD_SCHEDULE_REPEATED')],
+  ],
+  ['a refused webhook after SIGTERM', false, [{ type: 'stopping' }, refused('`once` "webhook:1"')]],
+  ['a refused webhook without SIGTERM', true, [outage, refused('`once` "webhook:1"')]],
+  ['a refused item of `each`', true, [{ type: 'stopping' }, refused('`each` "statements/each/send/1"')]],
 ])('%s is unexplained: %s', (_, isViolation, entries) => {
   expect(failed(...entries)).toEqual(isViolation ? ['messages explained'] : []);
 });

@@ -147,7 +147,7 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
   {
     name: 'false-warning',
     what: 'every function is reported as expecting a callback',
-    edits: [{ module: 'client/dist/api/unawaited-work', find: 'body.length > 1 &&', replace: 'true ||' }],
+    edits: [{ module: 'client/dist/api/unawaited-work', find: 'body.length > argumentCount &&', replace: 'true ||' }],
     check: 'messages explained',
     ...IN_APPLICATIONS,
   },

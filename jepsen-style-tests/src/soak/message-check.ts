@@ -19,6 +19,7 @@ const EXPLAINED_BY: Readonly<Record<string, readonly Cause[]>> = {
   'warning LOCKD_SCHEDULE_GAP': ['outage'],
   // A run that a stop has interrupted, or that a slow disk has delayed, can reach the next tick.
   'warning LOCKD_SCHEDULE_LONG_RUN': ['stop', 'outage', 'disk'],
+  'warning LOCKD_SCHEDULE_REPEATED': ['outage'],
   'warning LOCKD_SCHEDULE_UNRECORDED': ['outage'],
   'warning LOCKD_SEVERAL_DATA_DIRS': ['wipe'],
   'warning LOCKD_SLOW_WRITES': ['disk'],
@@ -86,6 +87,8 @@ export class MessageCheck {
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
     this.#findings.judged++;
     if (OF_CONTAINER.includes(kind) || (kind === 'error LOCKD_CLOSED' && this.#stopping.has(by))) return;
+    // A webhook beside a tick counts as its item. An item of `each` never does.
+    if (kind === 'warning LOCKD_JOBS_REFUSED' && this.#stopping.has(by) && !message.text.includes('`each` "')) return;
     if (kind === 'warning LOCKD_CREATING_CLUSTER' && this.#firstCluster === undefined) return;
     if (kind === 'warning LOCKD_NEW_CLUSTER' && (this.#firstCluster ??= clusterIn(message)) === clusterIn(message))
       return;

@@ -28,7 +28,11 @@ export const ABORT_DURING_ITEM: PlantedBug = {
   what: 'close() aborts the signal of a batch while its items run, and does not warn of them',
   edits: [
     { module: 'client/dist/api/shutdown', find: '!this.#sections.jobs.late.beginOvertime(stop)', replace: 'true' },
-    { module: 'client/dist/api/jobs', find: 'if (this.#mayBeNested(job, outer))', replace: 'if (false)' },
+    {
+      module: 'client/dist/api/jobs',
+      find: 'if (!hasOwnReport && this.#mayBeNested(job, outer))',
+      replace: 'if (false)',
+    },
   ],
   shownBy: { world: 'embedded', seed: 7, faults: ['rolling deploy with surge'], promise: 'no job repeated' },
 };
