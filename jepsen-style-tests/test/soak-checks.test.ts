@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { parseCommand } from '../src/jepsen/options.ts';
 import { commandOf } from '../src/jepsen/run.ts';
+import { BATCH } from '../src/soak/application.ts';
 import { GapCheck } from '../src/soak/gap-check.ts';
 import { HoldCheck } from '../src/soak/hold-check.ts';
 import { JobCheck } from '../src/soak/job-check.ts';
@@ -9,7 +10,7 @@ import { checkMemory, memoryNotes } from '../src/soak/memory-check.ts';
 import { MessageCheck } from '../src/soak/message-check.ts';
 
 /** The names of the checks that fail. The entries are one nanosecond apart. */
-function failed(...entries: readonly Entry[]): string[] {
+function failed(...entries: readonly (Entry & { readonly by?: string })[]): string[] {
   const checks = [new HoldCheck(0, () => {}), new JobCheck(), new GapCheck(0), new MessageCheck(0, 0)];
   for (const [atNs, entry] of entries.entries()) for (const check of checks) check.add({ by: 'n1.1', atNs, ...entry });
   return checks.flatMap((check) => check.finish()).flatMap(({ check, outcome }) => (outcome === 'fail' ? check : []));
@@ -59,6 +60,68 @@ test.each<Case>([
 ])('the warning of a skipped tick that %s is false: %s', (_, isViolation, entries) => {
   const warning = message('warning LOCKD_SCHEDULE_LONG_RUN', '"job" skips its tick b, because its run of a was');
   expect(failed(outage, started('a'), warning, ...entries, closed)).toEqual(isViolation ? ['no false skip'] : []);
+});
+
+const batch = (type: 'finished' | 'reported', key = 'a'): Entry => ({ type, name: BATCH.name, key });
+const left: Entry = { type: 'batch-left' };
+
+/** A run of the batch that does the items before `end`, from `first` on. */
+function items(first: number, end: number, token = 1, tick = 'a'): Entry[] {
+  const done = Array.from({ length: end - first }, (_, at): Entry[] => [
+    { type: 'item-begun', tick, item: first + at },
+    { type: 'item-done', tick, item: first + at },
+  ]);
+  return [{ type: 'started', name: BATCH.name, key: tick, isTick: true, token }, ...done.flat()];
+}
+
+/** Another process finishes the batch, from the item `first` on. */
+const restFrom = (first: number): Entry[] =>
+  [...items(first, BATCH.items, 2), left, batch('finished')].map((entry) => ({ ...entry, by: 'n2.1' }));
+
+test.each<[what: string, failures: string[], entries: Entry[]]>([
+  ['is resumed at the next item', [], restFrom(9)],
+  ['is resumed one item later', ['no item lost'], restFrom(10)],
+  [
+    'is resumed after an item that had only begun',
+    ['no item lost'],
+    [{ type: 'item-begun', tick: 'a', item: 9 }, ...restFrom(10)],
+  ],
+  ['succeeds', ['no item lost'], [batch('finished')]],
+  ['is never resumed', ['no tick lost', 'no item lost'], items(0, 1, 2, 'b')],
+  ['is reported as failed', [], [batch('reported'), ...items(0, 1, 2, 'b')]],
+  ['is the last of the journal', [], []],
+  ['is the last before a wipe', [], [{ type: 'records-wiped' }, ...items(0, 1, 2, 'b')]],
+])('an interrupted batch that %s fails the checks %j', (_, failures, entries) => {
+  expect(failed(...items(0, 9), ...entries)).toEqual(failures);
+});
+
+test('only the first batch of a journal may lack its first items', () => {
+  expect(failed(...restFrom(9))).toEqual([]);
+  expect(failed(...items(0, 0, 1, '0'), batch('reported', '0'), ...restFrom(9))).toEqual(['no item lost']);
+});
+
+test.each<[count: number, what: string, isViolation: boolean, entries: Entry[]]>([
+  [0, 'a deploy', false, [left, closed]],
+  [1, 'a deploy', true, [left, closed]],
+  [1, 'a deploy in an outage', true, [outage, left, closed]],
+  [1, 'a close() that has left an item running without a warning', true, [closed]],
+  [1, 'a kill that followed the end of the run', true, [left]],
+  [BATCH.concurrency, 'a kill', false, []],
+  [BATCH.concurrency + 1, 'a kill', true, []],
+  [BATCH.concurrency, 'a lost session', false, [{ type: 'session-lost' }, left]],
+  [BATCH.concurrency + 1, 'a warning', false, [outage, message('warning LOCKD_RESULT_UNRECORDED'), left, closed]],
+])('the repeat of %i items after %s is a violation: %s', (count, _, isViolation, entries) => {
+  expect(failed(...items(0, 9), ...entries, ...restFrom(9 - count))).toEqual(isViolation ? ['no item repeated'] : []);
+});
+
+test.each([
+  ['an orderly stop', 1, [left, closed]],
+  ['a kill', 0, []],
+])('a batch that is continued after %s counts as %i handovers', (_, handedOver, entries) => {
+  const check = new JobCheck();
+  for (const entry of [...items(0, 9), ...entries, ...restFrom(9)]) check.add({ by: 'n1.1', atNs: 0, ...entry });
+  check.finish();
+  expect(check.batches.counts).toEqual({ finished: 1, handedOver, repeatedItems: 0 });
 });
 
 const reminder = (second: number) => ({ name: 'reminders', key: new Date(1000 * second).toISOString() });
@@ -129,6 +192,7 @@ test.each<Case>([
   ['a lost lock in an outage', false, [outage, lost]],
   ['a lost lock after the recovery', true, [outage, { type: 'fault', causes: [] }, lost]],
   ['a displaced tick without a fault', true, [message('warning LOCKD_SCHEDULE_LONG_RUN')]],
+  ['a tick that the batch has displaced', false, [message('warning LOCKD_SCHEDULE_LONG_RUN', `"${BATCH.name}"`)]],
   [
     'a displaced tick in a deploy',
     false,

@@ -1,4 +1,9 @@
-import { ABORT_DURING_ITEM, LIMIT_TOO_HIGH, TICK_DROPPED } from '../sim/planted/bugs/applications.ts';
+import {
+  ABORT_DURING_ITEM,
+  LIMIT_TOO_HIGH,
+  REST_OF_LIST_DROPPED,
+  TICK_DROPPED,
+} from '../sim/planted/bugs/applications.ts';
 import { RESERVED_FOR_TOO_LONG } from '../sim/planted/bugs/leases.ts';
 import { THEFT_NOT_TOLD } from '../sim/planted/bugs/sdk.ts';
 import type { Edit } from '../sim/planted/edit.ts';
@@ -136,6 +141,7 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
     ...IN_APPLICATIONS,
   },
   { ...ABORT_DURING_ITEM, check: 'no job repeated', ...IN_APPLICATIONS, faults: ['deploy'] },
+  { ...REST_OF_LIST_DROPPED, check: 'no item lost', ...IN_APPLICATIONS, faults: ['restart-batch'] },
   { ...TICK_DROPPED, check: 'no tick lost', ...IN_APPLICATIONS },
   {
     name: 'pause-not-reserved',

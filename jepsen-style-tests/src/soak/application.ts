@@ -7,6 +7,9 @@ export const SCHEDULES = [
   { name: 'invoices', everyMs: 3000, workMs: 1500 },
 ] as const;
 
+/** A schedule that calls `each`. A run outlasts the interval, so that nearly every fault finds one in progress. */
+export const BATCH = { name: 'statements', everyMs: 2000, items: 45, concurrency: 3 } as const;
+
 /** The locks under which applications work, up to the colon in their names. */
 export const KINDS_OF_WORK: readonly string[] = [
   'stock',
@@ -36,6 +39,8 @@ export interface WorkProgress {
   servedNs: number;
   /** When it last held a lock for each of the `KINDS_OF_WORK`. */
   readonly workedNs: Record<string, number>;
+  /** The latest item that it has begun, while it runs `BATCH`. */
+  batch?: { readonly tick: string; readonly item: number } | undefined;
 }
 
 /** What an application sends to the harness, several times a second. */

@@ -3,7 +3,7 @@ import { monotonicNs, sleep } from '../clock.ts';
 import { type Fault, type FaultContext, LEADER_WITHIN_MS, NOBODY_LEADS } from '../nemesis/fault.ts';
 import { ALL_FAULTS } from '../nemesis/nemesis.ts';
 import type { Random } from '../random.ts';
-import { type Blockade, progressOf } from './application.ts';
+import { BATCH, type Blockade, progressOf } from './application.ts';
 import type { Cause } from './journal.ts';
 
 export const SETUPS = ['machines', 'this-machine'] as const;
@@ -47,6 +47,28 @@ const reload: Fault = {
     await cluster.waitForLeader(LEADER_WITHIN_MS);
     const after = cluster.leader()?.term ?? 0;
     return { target: 'all', worked: after > before, evidence: `the node has moved (term ${before} to ${after})` };
+  },
+};
+
+/** Other faults interrupt a batch in an orderly way only by chance. */
+export const RESTART_BATCH: Fault = {
+  kind: 'restart-batch',
+  track: 'server',
+  what: 'SIGTERM and start of the process that runs the batch, early in its list',
+  async run({ cluster }) {
+    const running = () =>
+      cluster.names.flatMap((name) => {
+        const batch = progressOf(cluster.node(name))?.batch;
+        return batch === undefined ? [] : [{ name, ...batch }];
+      });
+    const found = await waitFor(() => running().find(({ item }) => item < BATCH.items / 3), HANG_MS);
+    if (found === undefined) return { target: 'batch', worked: false, evidence: 'no process began a batch' };
+    const { name, tick, item } = found;
+    await cluster.node(name).terminate();
+    await cluster.node(name).start();
+    // The next fault would explain repeats, and the end of the run would hide losses.
+    const worked = (await waitFor(() => running().some((later) => later.tick > tick), HANG_MS)) === true;
+    return { target: name, worked, evidence: `SIGTERM at item ${item} of ${BATCH.items}` };
   },
 };
 
@@ -102,6 +124,7 @@ const OF_BOTH = [
   ...reused('kill-leader', 'kill-follower', 'kill-all', 'rolling-restart'),
   ...reused('stall-leader', 'pause-follower', 'pause-all', 'disk-stall'),
   stopAll,
+  RESTART_BATCH,
   blockApplication,
   fullPool,
 ];
@@ -119,7 +142,7 @@ export const SETUP_FAULTS: Readonly<Record<Setup, readonly Fault[]>> = {
 export function causesOf({ kind }: Fault): readonly Cause[] {
   if (kind === 'deploy') return ['stop', 'wipe'];
   if (kind === 'kill-and-wipe') return ['outage', 'wipe'];
-  if (kind === 'rolling-restart') return ['stop'];
+  if (kind === 'rolling-restart' || kind === RESTART_BATCH.kind) return ['stop'];
   if (kind === 'full-pool') return ['disk'];
   if (kind.startsWith('stop')) return ['stop', 'outage'];
   // SIGSTOP also holds up a log write.

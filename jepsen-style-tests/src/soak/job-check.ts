@@ -1,5 +1,6 @@
 import { Findings } from '../checker/findings.ts';
 import type { Verdict } from '../checker/verdict.ts';
+import { BatchCheck } from './batch-check.ts';
 import type { JobId, Stamped } from './journal.ts';
 
 /** A job is judged and forgotten when the journal has not named it for this long. A later repeat is missed. */
@@ -31,11 +32,12 @@ interface Run {
 }
 
 /**
- * Checks ticks and `once` jobs. A repeat or a loss is a violation if the journal proves that nothing forced it, so a
- * slow machine causes none.
+ * Checks ticks, `once` jobs and batches. A repeat or a loss is a violation if the journal proves that nothing forced
+ * it, so a slow machine causes none.
  */
 export class JobCheck {
   readonly ticks = { finished: 0, restarted: 0, failed: 0 };
+  readonly batches: BatchCheck = new BatchCheck();
   readonly #repeats = new Findings([]);
   readonly #losses = new Findings([]);
   readonly #skips = new Findings([]);
@@ -50,6 +52,7 @@ export class JobCheck {
 
   add(entry: Stamped): void {
     const { by, atNs } = entry;
+    this.batches.add(entry);
     if ('key' in entry) this.#addToJob(entry);
     else if (entry.type === 'served')
       this.#settle(by, ({ finishedNs = Infinity }) => finishedNs < entry.askedNs, 'its session was served afterwards');
@@ -82,6 +85,7 @@ export class JobCheck {
       this.#losses.verdict('no tick lost', 'ticks'),
       this.#skips.verdict('no false skip', 'ticks'),
       this.#pauses.verdict('no tick in a pause', 'pauses'),
+      ...this.batches.finish(),
     ];
   }
 

@@ -48,6 +48,10 @@ export type Entry =
   | (JobId & { readonly type: 'reported' })
   /** The tick is due and the process is served, but nobody holds or requests the schedule's lock. */
   | (JobId & { readonly type: 'idle' })
+  /** An item of `each`. Even one that has only begun may have had its effect. */
+  | { readonly type: 'item-begun' | 'item-done'; readonly tick: string; readonly item: number }
+  /** `each` has resolved or rejected. */
+  | { readonly type: 'batch-left' }
   /** No tick may start before `untilNs`. A later entry replaces this one. */
   | { readonly type: 'paused'; readonly name: string; readonly untilNs: number }
   | { readonly type: 'session-lost' | 'stopping' | 'closed' | 'records-wiped' }

@@ -10,7 +10,7 @@ import { commandOf, directoryOf } from '../jepsen/run.ts';
 import type { FaultContext, FaultRecord } from '../nemesis/fault.ts';
 import { chooseFaults, runNemesis } from '../nemesis/nemesis.ts';
 import type { ReportInput } from '../report/report.ts';
-import { causesOf, SETUP_FAULTS, type Setup } from './faults.ts';
+import { causesOf, RESTART_BATCH, SETUP_FAULTS, type Setup } from './faults.ts';
 import { checkMemory, memoryNotes } from './memory-check.ts';
 import { Site } from './site.ts';
 
@@ -58,7 +58,7 @@ export async function runSoak(options: JepsenOptions, setup: Setup, print: Print
   }
   const endNs = monotonicNs();
 
-  const { grants, ticks, lines, messages, ...own } = await site.judge(startNs, options.ttlMs);
+  const { grants, ticks, batches, lines, messages, ...own } = await site.judge(startNs, options.ttlMs);
   const other = await undisturbed?.judge(startNs, options.ttlMs);
   const verdicts = [
     ...own.verdicts,
@@ -68,8 +68,10 @@ export async function runSoak(options: JepsenOptions, setup: Setup, print: Print
   // A run may have no message to explain.
   const isLacking = ({ check, outcome }: Verdict): boolean =>
     outcome === 'undecided' || (isLong && outcome === 'nothing' && !check.endsWith('messages explained'));
+  const needsHandover = injected.faults.some(({ kind }) => kind === RESTART_BATCH.kind);
   const missing = [
     ...injected.missing,
+    ...(needsHandover && batches.handedOver === 0 ? ['no batch was continued after an orderly stop'] : []),
     ...verdicts.filter(isLacking).map(({ check, summary }) => `${check}: ${summary}`),
   ];
   const resources = [
@@ -83,6 +85,9 @@ export async function runSoak(options: JepsenOptions, setup: Setup, print: Print
     [ticks.failed, 'ticks failed'],
     [ticks.skipped, 'ticks reported as skipped'],
     [ticks.silent, 'ticks dropped in gaps of less than a minute'],
+    [batches.finished, 'batches finished'],
+    [batches.handedOver, 'batches continued after an orderly stop'],
+    [batches.repeatedItems, 'items repeated'],
   ] as const;
   return {
     ...injected,
@@ -136,6 +141,7 @@ async function injectFaults(site: Site, options: JepsenOptions, setup: Setup, pr
   const nemesis = runNemesis({
     context,
     faults,
+    opening: [RESTART_BATCH.kind],
     seed: options.seed,
     // Otherwise the aftermath of an outage would explain what goes wrong in a deploy.
     prepare: (fault) => sleep(causesOf(fault).includes('outage') ? 0 : options.ttlMs, signal),

@@ -1,17 +1,21 @@
-import { type HeldLock, type LockClient, LockLost, type ScheduledJob } from '@lockd/client';
+import { type HeldLock, type LockClient, LockLost, type ScheduledJob, type Tick } from '@lockd/client';
 import { ticksOf } from '@lockd/client/protocol';
 import type { Time } from '../clock.ts';
 import type { Random } from '../random.ts';
-import { SCHEDULES, type WorkProgress } from './application.ts';
+import { BATCH, SCHEDULES, type WorkProgress } from './application.ts';
 import { type JobId, type Journal, messageOf } from './journal.ts';
 
 const PERMITS = 2;
 const PAUSE_MS = 6000;
 const POLL_MS = 100;
 const TERM_MS = 10_000;
-/** The length of an item, for each worker of the batch. Both are well within the margin of `close()`. */
+/** The length of an item, for each worker of the hand-written loop. Both are well within the margin of `close()`. */
 const ITEMS_MS = [290, 370];
+/** The lengths of the items of `each`, in turn. All are well within the drain. */
+const EACH_ITEMS_MS = [700, 1300, 400, 1000];
 const HELD_EVERY_NS = 500e6;
+
+type Schedule = (typeof SCHEDULES)[number] | typeof BATCH;
 
 interface WorkloadParts {
   /** Unique among all processes of the run. */
@@ -28,7 +32,7 @@ interface WorkloadParts {
   readonly restMs: (meanMs: number) => number;
   /** Whether this process pauses schedules. Only one may, so that nobody ends another's pause. */
   readonly isOperator: () => boolean;
-  /** Whether the client has `trackHolding`, without which `close()` cannot stop a batch between two items. */
+  /** Whether the client has `trackHolding`, without which `close()` interrupts the running items of a batch. */
   readonly tracksHolding: boolean;
 }
 
@@ -36,6 +40,7 @@ interface WorkloadParts {
 export class Workload {
   readonly #parts: WorkloadParts;
   readonly #stopping = new AbortController();
+  readonly #schedules: readonly Schedule[];
   readonly #jobs: readonly ScheduledJob[];
   readonly #requests: readonly Promise<void>[];
   /** The latest tick of each schedule that this process has copied from the records to the journal. */
@@ -53,7 +58,8 @@ export class Workload {
       journal({ type: 'session-lost' });
       journal({ type: 'message', kind: 'event lost', text: `the session was lost: ${reason}` });
     });
-    this.#jobs = SCHEDULES.map((schedule) => this.#schedule(schedule));
+    this.#schedules = parts.tracksHolding ? [...SCHEDULES, BATCH] : SCHEDULES;
+    this.#jobs = this.#schedules.map((schedule) => this.#schedule(schedule));
     const pool = locks.semaphore('pool', { limit: PERMITS });
     this.#requests = [
       this.#lane(500, (askedNs) => this.#probe(askedNs)),
@@ -69,7 +75,7 @@ export class Workload {
     void this.#lane(1000, () =>
       locks.election('poller').run((term) => this.#work(term, stretch * TERM_MS).then(() => term.release())),
     );
-    if (parts.tracksHolding) void this.#lane(500, () => this.#runBatch());
+    if (parts.tracksHolding) void this.#lane(500, () => this.#runLoop());
   }
 
   /** Starts no more ticks or requests. Resolves when the running requests have ended. */
@@ -91,19 +97,24 @@ export class Workload {
     }
   }
 
-  #schedule({ name, everyMs, workMs }: (typeof SCHEDULES)[number]): ScheduledJob {
+  #schedule(schedule: Schedule): ScheduledJob {
     const { locks, journal, stretch } = this.#parts;
+    const { name, everyMs } = schedule;
+    const isBatch = 'items' in schedule;
     return locks.schedule(
       name,
       `@every ${(stretch * everyMs) / 1000}s`,
       {
-        maxHold: '1m',
+        maxHold: isBatch ? '10m' : '1m',
         onError(error, { scheduledAt }) {
           journal({ type: 'reported', ...tickOf(name, scheduledAt) });
-          journal(messageOf('onError', error));
+          // `each` passes on the errors of its calls, like a lane.
+          const [first] = error instanceof AggregateError ? error.errors : [error];
+          journal(messageOf(isBatch ? 'error' : 'onError', first));
         },
       },
-      (tick) => this.#runJob(tickOf(name, tick.scheduledAt), true, tick, workMs),
+      (tick) =>
+        isBatch ? this.#runBatch(tick) : this.#runJob(tickOf(name, tick.scheduledAt), true, tick, schedule.workMs),
     );
   }
 
@@ -147,7 +158,7 @@ export class Workload {
     const askedAt = wallMs();
     await locks.withLock(`order:${this.#newId()}`, () => journal({ type: 'served', askedNs }));
     progress.servedNs = askedNs;
-    for (const { name, everyMs } of SCHEDULES) {
+    for (const { name, everyMs } of this.#schedules) {
       const info = await locks.inspect(name);
       for (const { scheduledAt, state } of ticksOf(info).slice(0, 10).toReversed()) {
         const isNew = scheduledAt > (this.#reportedUpTo.get(name) ?? 0);
@@ -174,8 +185,31 @@ export class Workload {
     if (ran) journal({ type: 'recorded', ...job });
   }
 
-  /** Runs a batch that never ends, so that it outlasts the drain of every process that has it. */
-  async #runBatch(): Promise<void> {
+  /** Reads no signal, as the guide advises. */
+  async #runBatch({ each, scheduledAt, token }: Tick): Promise<void> {
+    const { time, journal, progress } = this.#parts;
+    const { name, items, concurrency } = BATCH;
+    const job = tickOf(name, scheduledAt);
+    const tick = job.key;
+    journal({ type: 'started', ...job, isTick: true, token });
+    const list = Array.from({ length: items }, (_, item) => item);
+    try {
+      await each('send', list, { id: (item) => item, concurrency }, async (item) => {
+        journal({ type: 'item-begun', tick, item });
+        progress.batch = { tick, item };
+        await time.sleep(EACH_ITEMS_MS[item % EACH_ITEMS_MS.length] as number);
+        journal({ type: 'item-done', tick, item });
+        progress.workedNs[name] = time.nowNs();
+      });
+    } finally {
+      progress.batch = undefined;
+      journal({ type: 'batch-left' });
+    }
+    journal({ type: 'finished', ...job });
+  }
+
+  /** Runs a hand-written loop that never ends, so that it outlasts the drain of every process that has it. */
+  async #runLoop(): Promise<void> {
     const { locks, journal } = this.#parts;
     await locks.withLock('batch', { wait: Number.POSITIVE_INFINITY }, async ({ signal }) => {
       const onError = (error: unknown): void => {

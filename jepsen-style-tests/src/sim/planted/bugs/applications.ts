@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-/** The tests with real processes inject this bug and the next two as well. */
+/** The tests with real processes inject this bug and the next three as well. */
 export const LIMIT_TOO_HIGH: PlantedBug = {
   name: 'limit-too-high',
   what: 'a semaphore requests one permit more than its limit',
@@ -37,11 +37,25 @@ export const ABORT_DURING_ITEM: PlantedBug = {
   shownBy: { world: 'embedded', seed: 7, faults: ['rolling deploy with surge'], promise: 'no job repeated' },
 };
 
+export const REST_OF_LIST_DROPPED: PlantedBug = {
+  name: 'rest-of-list-dropped',
+  what: '`each` counts a list that close() has interrupted as a success',
+  edits: [
+    {
+      module: 'client/dist/api/schedule/batch',
+      find: 'if (!this.#isIncomplete && this.#failureCount === 0)',
+      replace: 'if (this.#fatal === undefined && this.#failureCount === 0)',
+    },
+  ],
+  shownBy: { world: 'embedded', seed: 7, faults: ['rolling deploy with surge'], promise: 'no item lost' },
+};
+
 /** Bugs that only a whole application shows. */
 export const APPLICATION_BUGS: readonly PlantedBug[] = [
   LIMIT_TOO_HIGH,
   TICK_DROPPED,
   ABORT_DURING_ITEM,
+  REST_OF_LIST_DROPPED,
   {
     name: 'gap-not-reported',
     what: 'no warning names the ticks of a long outage',
