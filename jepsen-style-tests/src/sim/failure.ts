@@ -52,6 +52,7 @@ const EXPECTED_WARNINGS: readonly (string | undefined)[] = [
 /** Keeps the warnings that injected faults and random programs are meant to cause from burying a failure. */
 export function hideWarningsOfFaults(): void {
   process.removeAllListeners('warning').on('warning', ({ code, message }: NodeJS.ErrnoException) => {
-    if (!EXPECTED_WARNINGS.includes(code)) process.stderr.write(`[${code}] ${message}\n`);
+    const isOfItem = code === 'LOCKD_UNHANDLED_ERROR' && /^"\S+\/each\//.test(message);
+    if (!isOfItem && !EXPECTED_WARNINGS.includes(code)) process.stderr.write(`[${code}] ${message}\n`);
   });
 }

@@ -1,9 +1,11 @@
+import type { Each, Tick } from '@lockd/client';
 import { HANG_MS, sampleSize } from '@lockd/testkit';
 import { LockTable, TestCluster } from 'lockd/service';
 import { describe, expect, test, vi } from 'vitest';
 import { checkSeed } from '../../src/sim/service/mixed/check-seed.ts';
 import type { Program, ProgramClient, Step, Task } from '../../src/sim/service/mixed/program.ts';
 import { runProgram } from '../../src/sim/service/mixed/run-program.ts';
+import { CANCELLED } from '../../src/sim/service/mixed/scope.ts';
 
 const SEEDS = sampleSize(4);
 const ENDLESS = { wait: Number.POSITIVE_INFINITY };
@@ -178,6 +180,102 @@ describe('a batch that outlasts the drain', () => {
     });
     await expect(runProgram(batch)).rejects.toMatchObject({ promise: 'a drain stops a batch between two items' });
   });
+});
+
+describe('a call of each', () => {
+  const step = {
+    ...{ call: 'each', name: 'a', list: 'generator', items: 6, id: 'number', itemMs: 400, options: { concurrency: 2 } },
+    ...{ fails: false, nestsOnce: false, follows: false, runsNow: false, maxHold: false, close: false },
+  };
+  const deploy = { close: { drain: 1000 }, closesAfterMs: 300 };
+  const retry = { fails: 'in its first run', runsNow: true, itemMs: 0, options: { key: 'monday' } };
+  const run = (changes: object) => runProgram(program(0, [0, { ...step, ...changes }], [0, { call: 'sleep', ms: 0 }]));
+
+  test.each([
+    ['is handed over', { ...deploy, list: 'async generator', nestsOnce: true }],
+    ['follows a signal that close() aborts', { ...deploy, close: { drain: 0 }, follows: 'tick' }],
+    ['is retried after a failed item', { ...retry, nestsOnce: true }],
+  ])('violates no guarantee if it %s', async (_, changes) => {
+    await expect(run(changes)).resolves.toBeUndefined();
+  });
+
+  let count = 0;
+
+  test.each<
+    [what: string, promise: string, changes: object, faulty: (each: Each, ...args: Parameters<Each>) => unknown]
+  >([
+    [
+      'omits an item',
+      'no item lost',
+      {},
+      (each, name, list, ...rest) => each(name, [...(list as number[])].slice(1), ...rest),
+    ],
+    ['rejects without failing its tick', 'no item lost', {}, () => Promise.reject(CANCELLED)],
+    ['miscounts', 'each counts its items', {}, (each, ...args) => each(...args).then(() => ({ ran: 0, skipped: 6 }))],
+    [
+      'does not wait for its items',
+      'each waits for its items',
+      {},
+      (each, name, list, options, body) =>
+        each(name, list, options, (item, lock) => (item === 5 ? void body(item, lock) : body(item, lock))),
+    ],
+    [
+      'runs too many items at once',
+      'each keeps its concurrency',
+      {},
+      (each, name, list, options, body) => each(name, list, { ...options, concurrency: 3 }, body),
+    ],
+    [
+      'forgets the items of an interrupted run',
+      'an item repeats only for a cause',
+      deploy,
+      (each, _name, ...rest) => each(`step ${++count}`, ...rest),
+    ],
+    [
+      'keeps its records too briefly',
+      'a recorded item never reruns',
+      { ...retry, fails: false, runsNow: false },
+      (each, name, list, options, body) => each(name, list, { ...options, keep: 1000 }, body),
+    ],
+    [
+      'gives a retry a new idempotency key',
+      'one item, one idempotency key',
+      retry,
+      (each, name, list, options, body) =>
+        each(name, list, options, (item, lock) => body(item, Object.assign(lock, { idempotencyKey: `${++count}` }))),
+    ],
+    [
+      'reads on after close()',
+      'each stops at close()',
+      deploy,
+      (each, name, list, ...rest) => each(name, unclosable(list), ...rest).finally(() => [...(list as number[])]),
+    ],
+    [
+      'leaves its list open',
+      'each closes its list',
+      deploy,
+      (each, name, list, ...rest) => each(name, unclosable(list), ...rest),
+    ],
+  ])('that %s violates "%s"', async (_, promise, changes, faulty) => {
+    // oxlint-disable-next-line typescript/unbound-method -- it is applied to the cluster below
+    const { connect } = TestCluster.prototype;
+    vi.spyOn(TestCluster.prototype, 'connect').mockImplementation(async function (this: TestCluster, options) {
+      const client = await connect.call(this, options);
+      const schedule = client.schedule.bind(client);
+      vi.spyOn(client, 'schedule').mockImplementation((name, pattern, given, body) =>
+        schedule(name, pattern, given, (tick: Tick) => {
+          const { each } = tick;
+          return body(Object.assign(tick, { each: (...args: Parameters<Each>) => faulty(each, ...args) }));
+        }),
+      );
+      return client;
+    });
+    await expect(run(changes)).rejects.toMatchObject({ promise });
+  });
+
+  function unclosable(list: unknown): Iterable<unknown> {
+    return { [Symbol.iterator]: () => ({ next: () => (list as Iterator<unknown>).next() }) };
+  }
 });
 
 describe('a tick that close() interrupts', () => {

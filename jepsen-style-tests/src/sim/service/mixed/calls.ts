@@ -9,6 +9,7 @@ import * as OPTIONS from './options.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
 import { asJob, asTick, underLock } from './requests.ts';
+import { EACH_ARGS, runEach } from './run-each.ts';
 import { clusterName, type Grant, jobOf, releaseTimeoutMsOf, type Scope, THROWN, withSignal } from './scope.ts';
 
 export interface Call<Args extends OPTIONS.Table = OPTIONS.Table, Options extends OPTIONS.Table = OPTIONS.Table> {
@@ -89,7 +90,7 @@ async function follow<Value>(
     await stage.sleep(pauseMs);
   }
   if (!actor.isClosing) throw new Violation('every error has a cause', `a watch of ${actor.name} ends without close()`);
-  stage.witness.watchEnded?.(actor);
+  stage.witness.interrupted?.(actor);
 }
 
 function enclosing({ grants }: Scope, up: number): Grant | undefined {
@@ -577,8 +578,25 @@ const DEPOSITS = {
   }),
 };
 
-/** The steps of a loop of `once` jobs. Only `batch` is generated. */
+/** The steps of `each` and of a hand-written loop of `once` jobs. Only `each` and `batch` are generated. */
 const BATCHES = {
+  /** Two clients schedule a job that runs the nested steps, and then `each`. */
+  each: call({
+    weight: 2,
+    args: {
+      ...NAME,
+      ...EACH_ARGS,
+      runsNow: [false, true],
+      maxHold: [false, false, false, 1000],
+    },
+    options: OPTIONS.EACH,
+    body: 'locked',
+    run(scope, { name, runsNow, maxHold, body = [], ...each }) {
+      const job = { name, workMs: 0, forMs: 5000, isShared: true, runsNow, options: maxHold ? { maxHold } : {} };
+      return scope.run(scope, [{ ...job, call: 'schedule', body: [...body, { ...each, call: 'eachOfTick' }] }]);
+    },
+  }),
+  eachOfTick: call({ weight: 0, args: EACH_ARGS, options: OPTIONS.EACH, run: runEach }),
   /** Runs the items under the lock of the call `outer`, and closes the client with a drain that they outlast. */
   batch: call({
     weight: 1,

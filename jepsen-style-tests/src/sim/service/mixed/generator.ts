@@ -23,6 +23,8 @@ const CENTRAL: ReadonlySet<string> = new Set([
   'once',
   'enclosedJob',
   'batch',
+  'each',
+  'concurrency',
   'deposit',
   'mode',
   'steal',

@@ -217,8 +217,21 @@ export class Observer implements Witness {
     this.#drainEndsMs.set(actor, Math.min(endsMs, this.#drainEndsMs.get(actor) ?? endsMs));
   }
 
-  watchEnded(actor: Actor): void {
+  interrupted(actor: Actor): void {
     this.#mayInterrupt.add(actor);
+  }
+
+  /** Whether a signal that the program has read has aborted, so that the jobs inside `tick` cannot be recorded. */
+  hasInterruptedJobsIn(tick: Grant): boolean {
+    const { actor, isTracked } = tick.request;
+    if (this.#seen.get(tick)?.signal?.aborted === true) return true;
+    // Without `trackHolding`, `close()` takes every lock and watch of the client to be around every job.
+    return !isTracked && actor.isClosing && (this.#mayInterrupt.has(actor) || !this.#isDraining(actor));
+  }
+
+  /** Adds a line to the trace, and returns its time. */
+  noted(line: string): number {
+    return this.#event(line);
   }
 
   #isDraining(actor: Actor): boolean {

@@ -111,6 +111,8 @@ export const SCHEDULE = {
   onError: OF_THE_OBSERVER,
 } as const satisfies Table;
 
+export const EACH = { concurrency: [2, 3, 10], key: ['monday'], keep: JOB.keep } as const satisfies Table;
+
 /** The wait is limited, because the observer does not see this request, and so could not explain an endless one. */
 export const FORGET = { ...WAIT, wait: [2000, 0, 300] } as const satisfies Table;
 

@@ -12,6 +12,8 @@ const NEVER: ReadonlySet<string> = new Set(['LOCKD_INVALID', 'LOCKD_PROTOCOL', '
  */
 export function refusalOf(actor: Actor, step: Step, error: unknown): LockdError | undefined {
   if (error === undefined || error === CANCELLED || error === THROWN) return undefined;
+  // `each` rejects with the errors of its items.
+  if (error instanceof AggregateError) return error.errors.map((each) => refusalOf(actor, step, each)).find(Boolean);
   // A lost Web Lock rejects with an `AbortError` whose `cause` is the SDK's error.
   const cause = error instanceof DOMException && error.name === 'AbortError' ? error.cause : error;
   if (!(cause instanceof LockdError))

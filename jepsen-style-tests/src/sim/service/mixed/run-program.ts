@@ -4,6 +4,7 @@ import { type ConnectOptions, type LockClient, LockdError } from '@lockd/client'
 import { LATEST_LEVEL, type OpenTestCluster, TestCluster } from 'lockd/service';
 import { FencedAccount } from '../../world/fenced-account.ts';
 import { Violation } from '../../world/violation.ts';
+import { BatchBook } from './batch-book.ts';
 import { runSteps } from './calls.ts';
 import { HistoryCheck } from './history-check.ts';
 import { LatchBook } from './latch-book.ts';
@@ -41,6 +42,7 @@ export async function runProgram(program: Program, settings: RunSettings = {}): 
 class ProgramRun implements Stage {
   readonly witness: Observer;
   readonly latches = new LatchBook();
+  readonly batches: BatchBook;
   readonly level: number;
   readonly #opened: Required<OpenTestCluster>;
   readonly #trace: (line: string) => void;
@@ -69,6 +71,7 @@ class ProgramRun implements Stage {
         this.#auditSoon();
       },
     });
+    this.batches = new BatchBook(this.witness);
     this.#history = new HistoryCheck(this.witness, opened, this.#originMs);
   }
 
@@ -123,6 +126,7 @@ class ProgramRun implements Stage {
     await this.#until('every wait settles', async () =>
       this.#running === 0 ? undefined : `nothing happens, and these wait: ${this.witness.waiting}`,
     );
+    await this.batches.checkTicks((name) => cluster.advanceUntil(auditor.inspect(name)));
 
     // Check for leftover locks while the sessions are still open, because closing them would hide a leaked grant.
     await this.#until('nothing is left behind', async () => {

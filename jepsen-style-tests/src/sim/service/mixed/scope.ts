@@ -1,6 +1,7 @@
 /** The environment in which a program's steps run, and the events that they report. */
 import type { HeldLock, HolderInfo, LockClient } from '@lockd/client';
 import type { FencedAccount } from '../../world/fenced-account.ts';
+import type { BatchBook } from './batch-book.ts';
 import type { LatchBook } from './latch-book.ts';
 import type { RequestOptions } from './options.ts';
 import type { ClientOptions, Step } from './program.ts';
@@ -82,8 +83,8 @@ export interface Witness {
   /** Called when the program reads the lock's abort signal. */
   following?(grant: Grant, signal: AbortSignal): void;
   closing?(actor: Actor, drainMs: number, isForced: boolean): void;
-  /** Called when `close()` has ended a watch. */
-  watchEnded?(actor: Actor): void;
+  /** Called when `close()` has ended a watch or an `each`, which it does before the end of its drain. */
+  interrupted?(actor: Actor): void;
   jobStarted?(run: JobRun): void;
   /**
    * Called when a job call settles. `ran` is undefined if it rejected with `error`. `run` is undefined if the job never
@@ -111,6 +112,8 @@ export interface Witness {
 export interface Stage {
   readonly witness: Witness;
   readonly latches: LatchBook;
+  /** Undefined if the environment generates no calls of `each`. */
+  readonly batches?: BatchBook;
   /** The lowest feature level that the cluster may have. It determines which deadlocks the cluster detects. */
   readonly level: number;
   nowMs(): number;

@@ -16,7 +16,11 @@ type Parameter<Member> = Member extends {
   ? (First | Second | Third | Fourth)[number]
   : never;
 
-type KeysOfOptions<Value> = Value extends string | number | readonly unknown[] | ((...args: never) => unknown)
+type KeysOfOptions<Value> = Value extends
+  | number
+  | Iterable<unknown>
+  | AsyncIterable<unknown>
+  | ((...args: never) => unknown)
   ? never
   : keyof Value;
 
@@ -94,7 +98,7 @@ members<sdk.KeyedLocks>()({
   release: { options: CALLS.keyed.args.calls[1] },
 });
 
-members<sdk.HeldLock>()({
+members<sdk.Tick>()({
   release: CALLS.release,
   extend: CALLS.extend,
   upgrade: CALLS.upgrade,
@@ -112,10 +116,11 @@ members<sdk.HeldLock>()({
   slots: READ,
   session: READ,
   handle: READ,
+  scheduledAt: READ,
   name: READ,
   names: READ,
   prefix: DESCRIPTIVE,
-  each: skipped('only a tick has it'),
+  each: CALLS.each,
   toJSON: skipped('repeats the properties above'),
 });
 

@@ -1,0 +1,142 @@
+import type { EachResult, HeldLock, NameInfo } from '@lockd/client';
+import { ticksOf } from '@lockd/client/protocol';
+import { Violation } from '../../world/violation.ts';
+import type { Observer } from './observer.ts';
+import { type Grant, jobOf, type Request, THROWN } from './scope.ts';
+
+/** One call of `each`. */
+export interface EachCall {
+  readonly tick: Grant;
+  readonly concurrency: number;
+  /** The lock name and key of each item of the list. */
+  readonly jobs: readonly string[];
+  readonly runs: ItemRun[];
+}
+
+/** One run of an item, or of the `once` inside it. */
+export interface ItemRun {
+  readonly tick: Grant;
+  readonly job: string;
+  readonly lock: HeldLock;
+  readonly keepMs: number;
+  /** The signal that the item has read. */
+  readonly signal: AbortSignal | undefined;
+  endedMs?: number;
+  /** Whether the function has returned with all its work done. */
+  isDone?: boolean;
+  /** Whether it has ended in one of the ways after which the manual allows a repeat. */
+  hasCause?: boolean;
+  /** Whether the SDK has confirmed its record. */
+  isRecorded?: boolean;
+}
+
+/** Counts the effects of the items of `each`, across all clients of a program. */
+export class BatchBook {
+  readonly #observer: Observer;
+  readonly #runs = new Map<string, ItemRun[]>();
+  readonly #idempotencyKeys = new Map<string, string>();
+  /** The runs of ticks in which `each` has rejected. */
+  readonly #unfinished = new Set<Request>();
+
+  constructor(observer: Observer) {
+    this.#observer = observer;
+  }
+
+  hasRun(job: string): boolean {
+    return this.#runs.has(job);
+  }
+
+  /** Called when the SDK requests the next item of a list. */
+  pulled({ request: { actor } }: Grant): void {
+    if (actor.isClosing) throw new Violation('each stops at close()', `${actor.name} takes another item`);
+  }
+
+  itemStarted({ runs, concurrency }: EachCall, run: ItemRun, idempotencyKey: string): void {
+    runs.push(run);
+    this.started(run);
+    const running = runs.filter(({ endedMs }) => endedMs === undefined).length;
+    if (running > concurrency)
+      throw new Violation('each keeps its concurrency', `${running} items run at once, of ${concurrency}`);
+    for (const [job, key] of this.#idempotencyKeys)
+      if ((job === run.job) !== (key === idempotencyKey))
+        throw new Violation('one item, one idempotency key', `${run.job} has ${idempotencyKey}, and ${job} had ${key}`);
+    this.#idempotencyKeys.set(run.job, idempotencyKey);
+  }
+
+  started(run: ItemRun): void {
+    const nowMs = this.#note(run, 'starts');
+    const earlier = this.#runs.get(run.job) ?? [];
+    this.#runs.set(run.job, [...earlier, run]);
+    if (this.#mayHoldFalsely(run)) return;
+    const blocking = earlier.find((each) => !this.#mayRepeat(each, nowMs));
+    if (blocking === undefined) return;
+    const promise = blocking.isRecorded === true ? 'a recorded item never reruns' : 'an item repeats only for a cause';
+    throw new Violation(promise, `${actorOf(run)} repeats ${run.job} after ${actorOf(blocking)}`);
+  }
+
+  ended(run: ItemRun, isDone: boolean, error?: unknown): void {
+    run.endedMs = this.#note(run, isDone ? 'is done' : `is not done: ${String(error ?? 'its signal has aborted')}`);
+    run.isDone = isDone;
+    const isAborted = run.signal?.aborted === true || this.#observer.hasInterruptedJobsIn(run.tick);
+    run.hasCause = error === THROWN || isAborted || !run.lock.held;
+  }
+
+  /** Called when the `once` inside an item has resolved. `run` is undefined if it has skipped its function. */
+  resolved(job: string, run: ItemRun | undefined): void {
+    if (run !== undefined) run.isRecorded = true;
+    if (!(run?.isDone ?? this.#isDone(job))) throw new Violation('no item lost', `${job} counts as done`);
+  }
+
+  /** Called when `each` has resolved to `result`, or has rejected with `error`. */
+  settled({ tick, jobs, runs }: EachCall, result: EachResult | undefined, error?: unknown): void {
+    const running = runs.find(({ endedMs }) => endedMs === undefined);
+    if (running !== undefined) throw new Violation('each waits for its items', `${running.job} is still running`);
+    const runOf = (job: string): ItemRun | undefined => runs.find((run) => run.job === job);
+    if (result !== undefined) {
+      for (const job of jobs) this.resolved(job, runOf(job));
+      if (result.ran !== runs.length || result.skipped !== jobs.length - runs.length)
+        throw new Violation('each counts its items', `${runs.length} of ${jobs.length} ran: ${JSON.stringify(result)}`);
+      return;
+    }
+    this.#unfinished.add(tick.request);
+    if (!(error instanceof AggregateError && error.errors.every((each) => each === THROWN))) return;
+    const omitted = jobs.find((job) => runOf(job) === undefined && !this.#isDone(job));
+    if (omitted !== undefined) throw new Violation('no item lost', `${omitted} is omitted, because another has failed`);
+  }
+
+  /** Checks that the cluster shows no tick as a success if `each` has rejected in all its runs. */
+  async checkTicks(inspect: (name: string) => Promise<NameInfo>): Promise<void> {
+    for (const { names, key = '' } of this.#unfinished) {
+      const tick = jobOf({ names }, key);
+      const runs = this.#observer.requests.filter((request) => jobOf(request, request.key ?? '') === tick);
+      if (!runs.every((run) => this.#unfinished.has(run))) continue;
+      const record = ticksOf(await inspect(names[0] as string)).find((each) => each.scheduledAt === Date.parse(key));
+      if (record?.state === 'finished')
+        throw new Violation('no item lost', `the tick ${tick} has succeeded, although \`each\` has rejected`);
+    }
+  }
+
+  #isDone(job: string): boolean {
+    return this.#runs.get(job)?.some(({ isDone }) => isDone === true) === true;
+  }
+
+  #mayRepeat(run: ItemRun, nowMs: number): boolean {
+    if (run.endedMs === undefined) return !run.lock.held || this.#mayHoldFalsely(run);
+    if (nowMs >= run.endedMs + run.keepMs) return true;
+    // A fault can also come between the end of the function and its record.
+    return run.isRecorded !== true && (run.hasCause === true || this.#observer.isDisturbed);
+  }
+
+  /** Whether the cluster may have freed the lock while `held` is true. */
+  #mayHoldFalsely({ tick }: ItemRun): boolean {
+    return this.#observer.isDisturbed && tick.request.actor.options.onDisconnect === 'release';
+  }
+
+  #note(run: ItemRun, what: string): number {
+    return this.#observer.noted(`${actorOf(run)}'s item ${run.job} ${what}`);
+  }
+}
+
+function actorOf({ tick }: ItemRun): string {
+  return tick.request.actor.name;
+}
