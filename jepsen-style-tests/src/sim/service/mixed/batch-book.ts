@@ -1,4 +1,4 @@
-import type { EachResult, HeldLock, NameInfo } from '@lockd/client';
+import { type EachResult, type HeldLock, LockdError, type NameInfo } from '@lockd/client';
 import { ticksOf } from '@lockd/client/protocol';
 import { Violation } from '../../world/violation.ts';
 import type { Observer } from './observer.ts';
@@ -78,7 +78,9 @@ export class BatchBook {
     run.endedMs = this.#note(run, isDone ? 'is done' : `is not done: ${String(error ?? 'its signal has aborted')}`);
     run.isDone = isDone;
     const isAborted = run.signal?.aborted === true || this.#observer.hasInterruptedJobsIn(run.tick);
-    run.hasCause = error === THROWN || isAborted || !run.lock.held;
+    // Without another cause, `close()` must let the `once` inside an item run.
+    const isOfClose = error instanceof LockdError && (error.code === 'LOCKD_CLOSED' || error.code === 'LOCKD_LOST');
+    run.hasCause = isAborted || !run.lock.held || (error !== undefined && !isOfClose);
   }
 
   /** Called when the `once` inside an item has resolved. `run` is undefined if it has skipped its function. */

@@ -226,7 +226,9 @@ export class Observer implements Witness {
     const { actor, isTracked } = tick.request;
     if (this.#seen.get(tick)?.signal?.aborted === true) return true;
     // Without `trackHolding`, `close()` takes every lock and watch of the client to be around every job.
-    return !isTracked && actor.isClosing && (this.#mayInterrupt.has(actor) || !this.#isDraining(actor));
+    const isClosed = ({ grant, signal }: Seen): boolean =>
+      grant.request.actor === actor && isClosedLoss(signal?.reason);
+    return !isTracked && (this.#mayInterrupt.has(actor) || [...this.#seen.values()].some(isClosed));
   }
 
   /** Adds a line to the trace, and returns its time. */

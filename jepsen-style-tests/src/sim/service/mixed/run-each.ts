@@ -13,12 +13,12 @@ export const EACH_ARGS = {
   itemMs: [220, 0, 700, 1500, 3000],
   /** When the item `FAILING_ITEM` throws, after its work. */
   fails: [false, false, 'in its first run', 'always'],
-  /** Whether each item begins with a `once`, as in the guide. */
+  /** Whether the second half of each item is a `once`. */
   nestsOnce: [false, true],
   /** The signal that ends an item's work early. */
   follows: [false, false, 'item', 'tick'],
   /** How the client that begins a list closes. A client that continues the list stays. */
-  close: [{ drain: 1000 }, false, false, { drain: 0 }, { drain: 8000 }, { force: true }],
+  close: [{ drain: 1000 }, false, false, false, { drain: 0 }, { drain: 8000 }, { force: true }],
   closesAfterMs: [300, 0, 1000],
 } as const satisfies Table;
 
@@ -73,21 +73,20 @@ export async function runEach(scope: Scope, step: EachStep): Promise<void> {
     }
   }
 
-  /** Runs `work`, which resolves to whether it is complete. */
-  const observe = async (run: ItemRun, work: () => Promise<boolean>): Promise<void> => {
+  const observe = async (run: ItemRun, work: () => Promise<void>): Promise<void> => {
     try {
-      book.ended(run, await work());
+      await work();
+      book.ended(run, run.signal?.aborted !== true);
     } catch (error) {
       book.ended(run, false, error);
       throw error;
     }
   };
 
-  const sleep = async (ms: number, signal: AbortSignal | undefined): Promise<boolean> => {
+  const sleep = async (ms: number, signal: AbortSignal | undefined): Promise<void> => {
     await stage.sleep(ms, signal);
     // Without `trackHolding`, a job that follows the signal of another lock must throw.
     if (actor.options.trackHolding === false) signal?.throwIfAborted();
-    return signal?.aborted !== true;
   };
 
   const runItem = (id: number, lock: EachLock): Promise<void> => {
@@ -100,14 +99,14 @@ export async function runEach(scope: Scope, step: EachStep): Promise<void> {
     const ms = step.itemMs * (1 - (id % 3) / 4);
     check(() => book.itemStarted(call, run, lock.idempotencyKey));
     return observe(run, async () => {
-      if (step.nestsOnce) await runOnce(run, lock, () => sleep(ms / 2, signal));
-      const isDone = await sleep(step.nestsOnce ? ms / 2 : ms, signal);
+      const half = (): Promise<void> => sleep(ms / 2, signal);
+      await half();
+      await (step.nestsOnce ? runOnce(run, lock, half) : half());
       if (throws) throw THROWN;
-      return isDone;
     });
   };
 
-  const runOnce = async (item: ItemRun, outer: EachLock, work: () => Promise<boolean>): Promise<void> => {
+  const runOnce = async (item: ItemRun, outer: EachLock, work: () => Promise<void>): Promise<void> => {
     const job = `${item.job} (once)`;
     let run: ItemRun | undefined;
     await actor.client.once(`${outer.name}/once`, { key: outer.idempotencyKey, keep: LONG_KEEP_MS }, (lock) => {
