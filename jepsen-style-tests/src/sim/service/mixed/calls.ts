@@ -584,7 +584,8 @@ const BATCHES = {
   each: call({
     weight: 2,
     args: {
-      ...NAME,
+      // Under the name of another step's lock, a schedule rarely gets its turn.
+      name: ['billing', 'mail', 'a'],
       ...EACH_ARGS,
       runsNow: [false, true],
       maxHold: [false, false, false, 1000],

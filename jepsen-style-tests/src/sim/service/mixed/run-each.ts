@@ -31,6 +31,8 @@ const DEFAULT_KEEP_MS = 121_000;
 const LONG_KEEP_MS = 3_600_000;
 /** The time that an async generator takes for an item, so that `close()` can begin meanwhile. */
 const FETCH_MS = 60;
+/** Long enough for the successor to get the tick after the longest item. */
+const SUCCESSOR_MS = 4000;
 
 /** The innermost lock of `scope` must be a tick. */
 export async function runEach(scope: Scope, step: EachStep): Promise<void> {
@@ -118,8 +120,12 @@ export async function runEach(scope: Scope, step: EachStep): Promise<void> {
     check(() => book.resolved(job, run));
   };
 
-  if (step.close !== false && !book.hasRun(jobs[0] as string))
+  if (step.close !== false && !book.hasRun(jobs[0] as string)) {
     stage.spawn(scope.run(scope, [{ call: 'close', afterMs: step.closesAfterMs, options: step.close }]));
+    // The program's other clients are often closed or busy.
+    const body = [{ ...step, call: 'eachOfTick', close: false }];
+    stage.startSuccessor?.(actor, { call: 'schedule', name, workMs: 0, forMs: SUCCESSOR_MS, body });
+  }
   const list = { array: ids, generator: generator(), 'async generator': asyncGenerator() }[step.list];
   try {
     const result = await each('send', list, { id: ID_OF[step.id], concurrency, key, keep }, runItem);

@@ -48,6 +48,7 @@ class ProgramRun implements Stage {
   readonly #trace: (line: string) => void;
   readonly #outside = new AsyncResource('ProgramRun');
   readonly #actors: Actor[] = [];
+  readonly #successors: Actor[] = [];
   readonly #lags = new Map<Actor, number>();
   readonly #accounts = new Map<string, FencedAccount>();
   readonly #openSpans = new Map<symbol, string>();
@@ -96,7 +97,21 @@ class ProgramRun implements Stage {
   }
 
   startElsewhere(actor: Actor, step: Step): void {
-    this.#outside.runInAsyncScope(() => this.spawn(this.#runTask(this.#actors.indexOf(actor) + 1, [step])));
+    const other = this.#actorAt(this.#actors.indexOf(actor) + 1);
+    this.#outside.runInAsyncScope(() => this.spawn(this.#runTask(other, [step])));
+  }
+
+  startSuccessor(actor: Actor, step: Step): void {
+    const client = { options: actor.options, lagMs: this.#lags.get(actor) ?? 0 };
+    const start = async (): Promise<void> => {
+      const successor = await this.#connect(`the successor of ${actor.name}`, client).catch((error: unknown) => {
+        if (!(error instanceof LockdError && this.witness.isDisturbed)) throw error;
+      });
+      if (successor === undefined) return;
+      this.#successors.push(successor);
+      await this.#runTask(successor, [step]);
+    };
+    this.#outside.runInAsyncScope(() => this.spawn(start()));
   }
 
   accountOf({ request }: Grant): FencedAccount {
@@ -118,7 +133,8 @@ class ProgramRun implements Stage {
     const actors = this.#actors;
     for (const client of clients) actors.push(await this.#connect(`client ${actors.length}`, client));
 
-    for (const { client, atMs, steps } of tasks) this.spawn(this.sleep(atMs).then(() => this.#runTask(client, steps)));
+    for (const { client, atMs, steps } of tasks)
+      this.spawn(this.sleep(atMs).then(() => this.#runTask(this.#actorAt(client), steps)));
     const injectAll = async (): Promise<void> => {
       for (const fault of faults) await this.#inject(fault, this.#actorAt(fault.client).client);
     };
@@ -133,6 +149,7 @@ class ProgramRun implements Stage {
       const rows = await cluster.advanceUntil(auditor.list());
       return rows.length === 0 ? undefined : `all bodies have ended, and the cluster has ${JSON.stringify(rows)}`;
     });
+    actors.push(...this.#successors);
     for (const actor of actors) actor.isClosing = true;
     await cluster.advanceUntil(Promise.all(actors.map(({ client }) => client.close())));
     await this.#until('nothing is left behind', async () => {
@@ -178,8 +195,8 @@ class ProgramRun implements Stage {
     return this.#actors[position % this.#actors.length] as Actor;
   }
 
-  #runTask(client: number, steps: readonly Step[]): Promise<void> {
-    return runSteps({ stage: this, actor: this.#actorAt(client), grants: [], jobs: [], run: runSteps }, steps);
+  #runTask(actor: Actor, steps: readonly Step[]): Promise<void> {
+    return runSteps({ stage: this, actor, grants: [], jobs: [], run: runSteps }, steps);
   }
 
   async #connect(name: string, { options, lagMs }: ProgramClient): Promise<Actor> {

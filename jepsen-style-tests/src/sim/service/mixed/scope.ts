@@ -123,6 +123,8 @@ export interface Stage {
   spawn(work: Promise<void>): void;
   /** Starts a step in another client, outside of all locks. Undefined if the environment has only one client. */
   startElsewhere?(actor: Actor, step: Step): void;
+  /** Starts a step in a new client with the options of `actor`, as a deploy does. */
+  startSuccessor?(actor: Actor, step: Step): void;
   /** Returns the fenced account that this lock protects. Undefined if the environment generates no deposits. */
   accountOf?(grant: Grant): FencedAccount;
   /** Ends the run with this error. */
