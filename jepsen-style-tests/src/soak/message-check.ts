@@ -90,6 +90,7 @@ export class MessageCheck {
     if (OF_CONTAINER.includes(kind) || (kind === 'error LOCKD_CLOSED' && this.#stopping.has(by))) return;
     // A webhook beside a tick counts as its item. An item of `each` never does.
     if (kind === 'warning LOCKD_JOBS_REFUSED' && this.#stopping.has(by) && !message.text.includes('`each` "')) return;
+    // Every run of the batch outlasts its interval.
     if (kind === 'warning LOCKD_SCHEDULE_LONG_RUN' && message.text.includes(`"${BATCH.name}"`)) return;
     if (kind === 'warning LOCKD_CREATING_CLUSTER' && this.#firstCluster === undefined) return;
     if (kind === 'warning LOCKD_NEW_CLUSTER' && (this.#firstCluster ??= clusterIn(message)) === clusterIn(message))

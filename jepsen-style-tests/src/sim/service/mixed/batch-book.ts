@@ -75,7 +75,8 @@ export class BatchBook {
   }
 
   ended(run: ItemRun, isDone: boolean, error?: unknown): void {
-    run.endedMs = this.#note(run, isDone ? 'is done' : `is not done: ${String(error ?? 'its signal has aborted')}`);
+    const reason = error instanceof Error ? error.message : 'its signal has aborted';
+    run.endedMs = this.#note(run, isDone ? 'is done' : `is not done: ${reason}`);
     run.isDone = isDone;
     const isAborted = run.signal?.aborted === true || this.#observer.hasInterruptedJobsIn(run.tick);
     // Without another cause, `close()` must let the `once` inside an item run.
