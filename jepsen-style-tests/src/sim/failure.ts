@@ -31,6 +31,7 @@ function commit(): string {
 const EXPECTED_WARNINGS: readonly (string | undefined)[] = [
   'LOCKD_CREATING_CLUSTER',
   'LOCKD_DEPRECATED',
+  'LOCKD_JOBS_REFUSED',
   'LOCKD_LEADER_RESTARTS',
   'LOCKD_LEADER_RETURNED',
   'LOCKD_LOST',
@@ -40,6 +41,7 @@ const EXPECTED_WARNINGS: readonly (string | undefined)[] = [
   'LOCKD_SCHEDULE_GAP',
   'LOCKD_SCHEDULE_LONG_RUN',
   'LOCKD_SCHEDULE_NEW_CLUSTER',
+  'LOCKD_SCHEDULE_REPEATED',
   'LOCKD_SCHEDULE_REPLACED',
   'LOCKD_SCHEDULE_UNRECORDED',
   'LOCKD_SLOW_WRITES',
@@ -50,6 +52,7 @@ const EXPECTED_WARNINGS: readonly (string | undefined)[] = [
 /** Keeps the warnings that injected faults and random programs are meant to cause from burying a failure. */
 export function hideWarningsOfFaults(): void {
   process.removeAllListeners('warning').on('warning', ({ code, message }: NodeJS.ErrnoException) => {
-    if (!EXPECTED_WARNINGS.includes(code)) process.stderr.write(`[${code}] ${message}\n`);
+    const isOfItem = code === 'LOCKD_UNHANDLED_ERROR' && /^"\S+\/each\//.test(message);
+    if (!isOfItem && !EXPECTED_WARNINGS.includes(code)) process.stderr.write(`[${code}] ${message}\n`);
   });
 }

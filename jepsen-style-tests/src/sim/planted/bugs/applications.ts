@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-/** The tests with real processes inject this bug and the next two as well. */
+/** The tests with real processes inject this bug and the next three as well. */
 export const LIMIT_TOO_HIGH: PlantedBug = {
   name: 'limit-too-high',
   what: 'a semaphore requests one permit more than its limit',
@@ -28,9 +28,26 @@ export const ABORT_DURING_ITEM: PlantedBug = {
   what: 'close() aborts the signal of a batch while its items run, and does not warn of them',
   edits: [
     { module: 'client/dist/api/shutdown', find: '!this.#sections.jobs.late.beginOvertime(stop)', replace: 'true' },
-    { module: 'client/dist/api/jobs', find: 'if (this.#mayBeNested(job, outer))', replace: 'if (false)' },
+    {
+      module: 'client/dist/api/jobs',
+      find: 'if (!hasOwnReport && this.#mayBeNested(job, outer))',
+      replace: 'if (false)',
+    },
   ],
   shownBy: { world: 'embedded', seed: 7, faults: ['rolling deploy with surge'], promise: 'no job repeated' },
+};
+
+export const REST_OF_LIST_DROPPED: PlantedBug = {
+  name: 'rest-of-list-dropped',
+  what: '`each` counts a list that close() has interrupted as a success',
+  edits: [
+    {
+      module: 'client/dist/api/schedule/batch',
+      find: 'if (!this.#isIncomplete && this.#failureCount === 0)',
+      replace: 'if (this.#fatal === undefined && this.#failureCount === 0)',
+    },
+  ],
+  shownBy: { world: 'embedded', seed: 7, faults: ['rolling deploy with surge'], promise: 'no item lost' },
 };
 
 /** Bugs that only a whole application shows. */
@@ -38,6 +55,7 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
   LIMIT_TOO_HIGH,
   TICK_DROPPED,
   ABORT_DURING_ITEM,
+  REST_OF_LIST_DROPPED,
   {
     name: 'gap-not-reported',
     what: 'no warning names the ticks of a long outage',
