@@ -21,8 +21,8 @@ interface SeenLog extends LogPosition, Pick<LogEnd, 'leftMs'> {
 
 /** Returns the end of the instance's best log. */
 export function positionOf({ report, summary }: Survivor): LogPosition {
-  const { index = 0, term = 0, left } = summary ?? {};
-  return { firstIndex: index === 0 ? 0 : ((left ?? report).cluster?.firstIndex ?? 0), term, index };
+  const { index = 0, term = 0, left, firstIndex = (left ?? report).cluster?.firstIndex ?? 0 } = summary ?? {};
+  return { firstIndex: index === 0 ? 0 : firstIndex, term, index };
 }
 
 /** Sorts the most up-to-date log first. */
@@ -61,26 +61,36 @@ export class SeenLogs {
     const unread = [...this.#unread.values()].map((log) => ({ ...log, term: best.term }));
     const [seen] = [...this.#logs, ...unread].sort(byPosition) as [SeenLog];
     if (byPosition(seen, best) === 0) return;
-    const reports = survivors.map(({ report }) => report);
-    throw new InitError('unreachable', describeLoss(seen, best, reports, this.#replaces));
+    throw new InitError('unreachable', describeLoss(seen, logs, this.#replaces));
   }
 }
 
-function describeLoss(lost: SeenLog, best: SeenLog, reports: readonly Report[], replaces: string): string {
+/** `logs` are those that are left, the best first. */
+function describeLoss(lost: SeenLog, logs: readonly SeenLog[], replaces: string): string {
+  const [best] = logs as [SeenLog];
   const address = addressOf(lost.report.client);
-  const responds = reports.some(({ client }) => client === lost.report.client);
-  const cause = responds
-    ? `${address} responds, but that log is missing or damaged there now`
-    : `${address} has stopped responding`;
-  const remedy = responds
-    ? "check that instance's disk, restart it with the data that it had"
-    : 'start that instance with its data directory, wait until it responds to lockd status';
-  // The next run accepts the log of an earlier cluster only if an instance relates that cluster to the named one.
-  const earlier = reports.some(({ cluster }) => cluster?.id === replaces) ? null : best.report.cluster;
-  const flag = earlier === null || best.report.isRemembered === true ? '' : `, and with --replaces ${earlier.id}`;
+  const now = logs.find(({ report }) => report.client === lost.report.client);
+  const beginning = `no cluster was created, because the best log is no longer available: ${nameOfLog(lost.report, lost.leftMs)}, up to entry ${lost.index}`;
   const loss =
     best.index === 0
       ? 'no other log has survived, so all `once` records will be lost'
       : `that will use ${nameOfLog(best.report, best.leftMs)}, and \`once\` jobs that were completed after its entry ${best.index} may run again`;
-  return `no cluster was created, because the best log is no longer available: ${nameOfLog(lost.report, lost.leftMs)}, up to entry ${lost.index}. ${cause}. To recover from that log, ${remedy}, and run the command again. Only if it is gone for good, run the command again without it${flag}: ${loss}`;
+  // A log that has lost acknowledged entries counts as damaged, and has no index.
+  if (now?.report.id === lost.report.id && now.index > 0 && (now.leftMs ?? lost.leftMs) === undefined)
+    return `${beginning}. ${address} had not written its last entries to disk, so they cannot be recovered. To go on without them, run the command again: ${loss}`;
+  const cause =
+    now === undefined
+      ? `${address} has stopped responding`
+      : `${address} responds, but that log is missing or damaged there now`;
+  const remedy =
+    now === undefined
+      ? 'start that instance with its data directory, wait until it responds to lockd status'
+      : "check that instance's disk, restart it with the data that it had";
+  // The next run accepts an earlier cluster only if an instance relates that cluster to the named one.
+  const clusters = logs.flatMap(({ report }) => report.cluster ?? []);
+  const [earlier] = clusters.some(({ id }) => id === replaces)
+    ? []
+    : clusters.sort((one, other) => other.firstIndex - one.firstIndex);
+  const flag = earlier === undefined ? '' : `, and with --replaces ${earlier.id}`;
+  return `${beginning}. ${cause}. To recover from that log, ${remedy}, and run the command again. Only if it is gone for good, run the command again without it${flag}: ${loss}`;
 }

@@ -57,6 +57,11 @@ describe('the choice of the first voter', () => {
     ['a later last term to a later current term', { term: 3, end: { term: 3 } }, { term: 9, end: { term: 2 } }],
     ['the longer of two logs of one term', { end: { index: 151 } }, { index: 900, end: { index: 150 } }],
     ['a log of the lost cluster to a later term of its predecessor', {}, { cluster: earlier, end: { term: 9 } }],
+    [
+      'a log of the lost cluster to an earlier one whose instance has not joined',
+      {},
+      { end: { term: 9, firstIndex: 1 } },
+    ],
     ['a log of an earlier cluster to no log', { cluster: earlier }, { end: { term: 0, index: 0 } }],
     ['a longer log to free disk space', { isDiskFull: true, end: { index: 201 } }, {}],
     [
@@ -264,6 +269,12 @@ describe('a log that vanishes during lockd init --replaces', () => {
       { term: 9 },
       'without it, and with --replaces e:',
     ],
+    [
+      'the memory of an earlier cluster',
+      empty('a', { cluster: { ...OLD, id: 'e', firstIndex: 1 }, isRemembered: true }),
+      {},
+      'without it, and with --replaces e:',
+    ],
   ])('fails the command after the pause, if %s remains', async (_, remaining, summary, loss) => {
     const world = new World(remaining, survivor('b'));
     world.summaries.set(clientOf('a'), summary);
@@ -271,6 +282,12 @@ describe('a log that vanishes during lockd init --replaces', () => {
     expect([outcome, world.bootstrap]).toMatchObject(refusal('unreachable'));
     expect(outcome).toMatchObject(failure('unreachable', 'up to entry 200. b:7101 has stopped responding'));
     expect(outcome).toMatchObject(failure('unreachable', loss));
+  });
+
+  test('fails the command with the true cause if its last entries were only in memory', async () => {
+    const world = new World(survivor('b', previewed(207)));
+    const { outcome } = await init(world, AT_ONCE);
+    expect(outcome).toMatchObject(failure('unreachable', 'had not written its last entries to disk'));
   });
 
   test('fails the command if its instance returns with an empty disk', async () => {

@@ -10,6 +10,7 @@ import type { FrameSocket } from '../../../src/support/frame-socket.ts';
 import { silentLogger } from '../../../src/support/log.ts';
 import { TableFixture } from '../../lock-table/table-fixture.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
+import { OLD } from '../kubernetes/examples.ts';
 
 const MINUTE = 60_000;
 
@@ -25,7 +26,7 @@ function survivor(client: string, log: readonly Command[], more: Partial<Report>
   const handler = new InitHandler({
     clock: new FakeClock(),
     log: silentLogger,
-    member: { readLogs: async () => [{ index: 1, term: 1, table: fixture.table }] } as unknown as Member,
+    member: { readLogs: async () => [{ cluster: OLD, index: 1, term: 1, table: fixture.table }] } as unknown as Member,
     report: () => report,
     newName: () => 'name',
     onReleased: () => {},

@@ -81,3 +81,24 @@ describe.each<[string, (survivor: Instance, freeze: () => void) => void]>([
     expect(await recover()).toMatchObject({ leader: 'a:7101' });
   });
 });
+
+test('a recovery passes over the log of an instance that could not join the lost cluster', async () => {
+  const fleet = new Fleet();
+  const [leader, second, stale] = await fleet.cluster('p', 'q', 'x');
+  const replaces = leader.report().cluster?.id;
+  // An election gives the first cluster a higher term than its successor will have.
+  leader.kill();
+  await fleet.until(() => ![null, leader.report().client].includes(stale.report().leader));
+  for (const { kill } of [second, stale]) kill();
+  const survivor = await fleet.start('a');
+  const { clusterId } = await fleet.init({ replaces, force: true, pauseMs: 0 });
+  const lost = [await fleet.start('b'), await fleet.start('c')];
+  await fleet.ready(survivor, ...lost);
+  await fleet.time.pass(8000);
+  stale.volume.freeBytes = 1e6;
+  const returned = await fleet.start('x', stale.volume);
+  await fleet.until(() => returned.report().cluster?.id === clusterId);
+  for (const { kill } of lost) kill();
+  await fleet.until(() => [survivor, returned].every(({ report }) => report().leader === null));
+  expect(await fleet.init({ replaces: clusterId, force: true, pauseMs: 0 })).toMatchObject({ leader: 'a:7101' });
+});

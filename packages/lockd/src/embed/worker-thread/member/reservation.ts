@@ -10,8 +10,10 @@ const STEP_MS = RESERVATION_MS / 10;
  */
 export class Reservation {
   readonly connection: Connection;
-  readonly #clock: Pick<Clock, 'after' | 'nowMs'>;
+  readonly #clock: Pick<Clock, 'after' | 'nowMs' | 'wallMs'>;
   #renewedMs: number;
+  /** The monotonic clock of a suspended machine may stand still. */
+  #renewedWallMs: number;
   /** A renewal that is read before this time may have waited in the socket since before a freeze. */
   #backlogUntilMs = Number.NEGATIVE_INFINITY;
   #cancelExpiry: () => void = () => {};
@@ -19,10 +21,11 @@ export class Reservation {
   readonly #waiters: (() => void)[] = [];
 
   /** Cuts the connection when the reservation expires. The caller must call `end` when the connection has closed. */
-  constructor(connection: Connection, clock: Pick<Clock, 'after' | 'nowMs'>) {
+  constructor(connection: Connection, clock: Pick<Clock, 'after' | 'nowMs' | 'wallMs'>) {
     this.connection = connection;
     this.#clock = clock;
     this.#renewedMs = clock.nowMs();
+    this.#renewedWallMs = clock.wallMs();
     this.#expireAfter(RESERVATION_MS);
   }
 
@@ -30,6 +33,7 @@ export class Reservation {
     const nowMs = this.#clock.nowMs();
     if (this.#isOverdue) this.#backlogUntilMs = nowMs + STEP_MS;
     this.#renewedMs = nowMs;
+    this.#renewedWallMs = this.#clock.wallMs();
     this.#cancelExpiry();
     this.#expireAfter(RESERVATION_MS);
     this.#wake();
@@ -52,7 +56,8 @@ export class Reservation {
   }
 
   get #isOverdue(): boolean {
-    return this.#clock.nowMs() - this.#renewedMs >= RESERVATION_MS;
+    const clock = this.#clock;
+    return Math.max(clock.nowMs() - this.#renewedMs, clock.wallMs() - this.#renewedWallMs) >= RESERVATION_MS;
   }
 
   /**

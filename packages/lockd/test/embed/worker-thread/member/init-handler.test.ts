@@ -41,7 +41,7 @@ function setUp(report: Partial<Report> = {}) {
     record: { cluster: OLD },
     quarantine: vi.fn<Member['quarantine']>().mockResolvedValue(),
     bootstrap: vi.fn<Member['bootstrap']>().mockResolvedValue(OLD),
-    readLogs: async () => [{ index: 200, term: 7 }] as object[],
+    readLogs: async () => [{ cluster: OLD, index: 200, term: 7 }] as object[],
   };
   const handler = new InitHandler({
     clock,
@@ -108,6 +108,16 @@ describe.each(['quarantine', 'bootstrap'] as const)('after a freeze, a waiting %
     expect([await answer, member[op].mock.calls]).toMatchObject([{ reason: 'not-reserved' }, []]);
   });
 
+  test('is refused if only the wall clock has counted the freeze, as in a suspended machine', async () => {
+    const { clock, member, handler, own } = setUp();
+    handler.reserve(own);
+    clock.suspend(RESERVATION_MS);
+    const answer = handler[op](REPLACEMENT, own);
+    await new Promise(setImmediate);
+    clock.advance(RESERVATION_MS);
+    expect([await answer, member[op].mock.calls]).toMatchObject([{ reason: 'not-reserved' }, []]);
+  });
+
   test('is obeyed once the command has renewed its reservation again', async () => {
     const { clock, member, handler, own, answer } = await thawed(1, 0);
     expect(member[op]).not.toHaveBeenCalled();
@@ -141,7 +151,7 @@ test('an instance that has a leader refuses the stop request of lockd init --rep
 test('for lockd init --replaces, an instance stops its node, and returns its last term and index and the time to wait for old locks', async () => {
   const { member, handler, own } = setUp();
   handler.reserve(own);
-  const log = { ok: true, index: 200, term: 7, longestTtlMs: 0 };
+  const log = { ok: true, index: 200, term: 7, firstIndex: OLD.firstIndex, longestTtlMs: 0 };
   expect(await handler.quarantine(REPLACEMENT, own)).toEqual({ ...log, pauseMs: 60_000, coveredTtlMs: 51_428 });
   expect(member.quarantine).toHaveBeenCalledWith(OLD.id, expect.stringContaining('--replaces old'));
   const repeated = await handler.quarantine({ ...REPLACEMENT, pauseMs: 7000 }, own);
@@ -180,7 +190,7 @@ test('the worse of the two logs of an instance counts for the pause and the firs
   const { member, handler, own } = setUp();
   const table = Object.defineProperty(new TableFixture().table, 'longestTtlMs', { value: 120_000 });
   member.readLogs = async () => [
-    { index: 200, term: 7 },
+    { cluster: OLD, index: 200, term: 7 },
     { index: 900, term: 6, table, leftMs: 1 },
   ];
   handler.reserve(own);

@@ -34,6 +34,12 @@ describe('an attempt to create or replace a cluster', () => {
     });
   });
 
+  it('an automatic cluster replacement waits for a founder whose thread is blocked while it reads its log', async () => {
+    const world = new World(report('a'), voter('d', 5000));
+    world.onRequest = (op, client) => void (op === 'bootstrap' && world.blockedUntilMs.set(client, 80_000));
+    expect((await world.start(REPLACEMENT).pass(81_000)).outcome).toBe('done');
+  });
+
   it('an automatic cluster replacement stops no node while the old cluster may still elect a leader', async () => {
     const world = await new World(voter('a', 29_000), voter('b', 29_000)).start(REPLACEMENT).pass(1000);
     expect([world.outcome, world.clientsOf('reserve')]).toEqual(['the cluster has changed', []]);
