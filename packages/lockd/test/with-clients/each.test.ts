@@ -201,7 +201,7 @@ describe('a deploy', () => {
   test('names a job around `each` that is interrupted after the list', async () => {
     const { deploy, warnings } = await start((tick, own) =>
       own.locks.once('month', { key: 'k' }, (lock) =>
-        sendAll([1], {}, 1)(tick, own).then(() => lock.signal.aborted || own.sleep(4000)),
+        sendAll([1], {}, 1)(tick, own).then(() => own.sleep(lock.signal.aborted ? 0 : 4000)),
       ),
     );
     await deploy();

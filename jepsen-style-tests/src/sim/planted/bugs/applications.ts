@@ -43,8 +43,8 @@ export const REST_OF_LIST_DROPPED: PlantedBug = {
   edits: [
     {
       module: 'client/dist/api/schedule/batch',
-      find: 'if (!this.#isIncomplete && this.#failureCount === 0)',
-      replace: 'if (this.#fatal === undefined && this.#failureCount === 0)',
+      find: 'hasSucceeded = !this.#isIncomplete &&',
+      replace: 'hasSucceeded = this.#fatal === undefined &&',
     },
   ],
   shownBy: { world: 'embedded', seed: 7, faults: ['rolling deploy with surge'], promise: 'no item lost' },
