@@ -58,7 +58,7 @@ export class LockdError extends Error {
 
   constructor(code: ErrorCode, message: string, options: LockdErrorOptions) {
     // Escape the message, because it may quote untrusted text from servers, proxies and other clients.
-    super(printable(message), options.cause === undefined ? undefined : { cause: options.cause });
+    super(printable(abridged(message)), options.cause === undefined ? undefined : { cause: options.cause });
     this.name = 'LockdError';
     this.code = code;
     this.retryable = options.retryable;
@@ -263,7 +263,7 @@ export function finalError(code: ErrorCode, message: string): LockdError {
 }
 
 export function invalid(message: string): LockdError {
-  return finalError('LOCKD_INVALID', abridged(message));
+  return finalError('LOCKD_INVALID', message);
 }
 
 /**

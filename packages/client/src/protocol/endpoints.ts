@@ -58,7 +58,8 @@ export function tlsFailureOf({ code = '', message }: SocketError): TlsFailure | 
 export function tlsProblem(given: SocketError | string, endpoint: string, tls?: object): string | undefined {
   const error = typeof given === 'string' ? { message: given } : given;
   const failure = tlsFailureOf(error);
-  const hasSecret = tls !== undefined && 'servername' in tls && tls.servername === SECRET_SERVER_NAME;
+  const hasSecret =
+    typeof tls === 'object' && tls !== null && 'servername' in tls && tls.servername === SECRET_SERVER_NAME;
   if (failure === 'not-tls')
     return hasSecret
       ? 'the server does not use TLS, so it cannot be using a cluster secret'

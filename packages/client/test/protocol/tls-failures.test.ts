@@ -33,3 +33,8 @@ test('tlsProblem accepts an error, or only its message', () => {
   for (const given of ['socket hang up', { code: 'ECONNRESET', message: 'socket hang up' }])
     expect(tlsProblem(given, 'ws://a')).toContain('try wss://');
 });
+
+test('tlsProblem names `tls.ca` if the option `tls` is a file name', () => {
+  const error = { code: 'DEPTH_ZERO_SELF_SIGNED_CERT', message: 'self-signed certificate' };
+  expect(tlsProblem(error, 'wss://a', 'ca.pem' as never)).toContain('`tls.ca`');
+});

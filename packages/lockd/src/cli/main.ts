@@ -1,3 +1,4 @@
+import { abridged } from '@lockd/client/internal';
 import { printable } from '@lockd/client/protocol';
 import { Command, CommanderError, Option } from 'commander';
 import { ConfigurationError } from '../config/config.ts';
@@ -170,5 +171,5 @@ function printableUsageError(text: string, words: readonly string[]): string {
   const hint = /unknown option '-[^-][^']/.test(problem) ? '\n(Put -- before a name that starts with a dash.)' : '';
   const remedy = usageHint(problem, words);
   const help = remedy === undefined ? suggestion || hint : `\n${printable(remedy)}`;
-  return `${printable(problem.replace(/(unknown option '[^=]*=).*'$/s, "$1…'"))}${help}\n`;
+  return `${printable(abridged(problem.replace(/(unknown option '[^=]*=).*'$/s, "$1…'")))}${help}\n`;
 }

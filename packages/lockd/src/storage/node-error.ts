@@ -1,3 +1,4 @@
+import { abridged } from '@lockd/client/internal';
 import { printable } from '@lockd/client/protocol';
 
 /** Why a node could not start: an invalid setting, a port that cannot be bound, or an unusable data directory. */
@@ -9,7 +10,7 @@ export class NodeStartError extends Error {
   readonly code: StartErrorCode;
 
   constructor(code: StartErrorCode, message: string, cause: unknown) {
-    super(printable(message), { cause });
+    super(printable(abridged(message)), { cause });
     this.code = code;
   }
 }

@@ -29,10 +29,6 @@ test.each(['soon', '-1', '1m30', '10 parsecs', '1,5', '1.2.3', 's', '1e3', '10s!
   },
 );
 
-test('the CLI does not repeat a very long duration whole', () => {
-  expect(() => read('1'.repeat(100_000))).toThrow(/^--wait 1{1,999}…1{1,999}: expected seconds/);
-});
-
 test('the CLI reads a number without a unit as milliseconds for a flag such as --heartbeat', () => {
   const settings = (heartbeat: string): Settings => new Settings({ heartbeat }, {});
   expect(settings('50').duration('heartbeat', 'milliseconds')).toBe(50);

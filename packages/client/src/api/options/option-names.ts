@@ -3,7 +3,6 @@
 import { invalid } from '../../errors/errors.ts';
 import { durationMs, warnOnce } from '../../protocol/index.ts';
 import { isTypo, meantName, synonymOf } from '../../protocol/meant-name.ts';
-import { abridged } from '../../protocol/printable.ts';
 import type { Clock } from '../../time/clock.ts';
 import { shown } from './checks.ts';
 
@@ -81,7 +80,7 @@ export function checkNames(
         ? `\`${name}\` must be true${kind === 'flag' ? ' or false' : ", false or a duration like '30s'"}, not ${shown(value)}`
         : `${what} has no option \`${name}\`${suggestion(name, offered)}`;
     if (isStrict) throw invalid(message);
-    warnOnce('LOCKD_INVALID', `${abridged(message)}${message.endsWith('?') ? '' : '.'} It is ignored`);
+    warnOnce('LOCKD_INVALID', `${message}${message.endsWith('?') ? '' : '.'} It is ignored`);
   }
 }
 

@@ -1,5 +1,6 @@
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { abridged } from '@lockd/client/internal';
 import { verifyDirectory } from '@lockd/raft/node';
 import { LATEST_LEVEL } from '../../lock-table/commands/levels.ts';
 import { damageRemedy } from '../../node/remedies.ts';
@@ -65,6 +66,6 @@ function describe(dataDir: string, verdict: Awaited<ReturnType<typeof verifyDire
     case 'damaged':
       return [`Damaged: ${verdict.reason}.`, `A node cannot serve with it. ${damageRemedy('NAME', dataDir)}`];
     case 'unknown':
-      return [`Cannot be verified now: ${verdict.reason}`];
+      return [`Cannot be verified now: ${abridged(verdict.reason)}`];
   }
 }

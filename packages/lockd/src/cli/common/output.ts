@@ -1,4 +1,5 @@
 /** Output of the commands. All of it is escaped, because names, addresses and reasons are untrusted. */
+import { abridged } from '@lockd/client/internal';
 import { printable, printableJson } from '@lockd/client/protocol';
 
 export const MAX_COLUMN_WIDTH = 100;
@@ -15,7 +16,7 @@ export function printJson(value: unknown): void {
 
 /** Writes one line to stderr: an error, a warning or progress. */
 export function printError(line: string): void {
-  process.stderr.write(`${printable(line)}\n`);
+  process.stderr.write(`${printable(abridged(line))}\n`);
 }
 
 /**

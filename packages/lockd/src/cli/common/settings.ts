@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { abridged, meantName } from '@lockd/client/internal';
+import { meantName } from '@lockd/client/internal';
 import {
   DURATION_UNITS,
   durationMs,
@@ -189,7 +189,7 @@ export function tokenSettings(settings: Settings): TokenSettings {
 }
 
 export function usage(message: string): CommandFailure {
-  return new CommandFailure(abridged(message), EXIT.usage);
+  return new CommandFailure(message, EXIT.usage);
 }
 
 function readConfigFile(path: string, known: ReadonlySet<string> | undefined): Readonly<Record<string, unknown>> {

@@ -1,0 +1,14 @@
+import { lockd } from '@lockd/testkit';
+import { expect, test } from 'vitest';
+
+const LONG = '1'.repeat(20_000);
+
+test.each([
+  ['command', [LONG], 'unknown command'],
+  ['duration', ['run', '--wait', LONG, 'name', '--', 'true'], 'expected seconds'],
+  ['path', ['verify', '--data-dir', `/${LONG}`], 'ENAMETOOLONG'],
+])('the CLI does not repeat a very long %s whole', async (_, words, rule) => {
+  const { stdout, stderr } = await lockd(...words);
+  const output = `${stdout}${stderr}`;
+  expect([output, output.length < 4000]).toEqual([expect.stringContaining(rule), true]);
+});
