@@ -101,7 +101,16 @@ export class HeldLock implements AsyncDisposable {
         return this.toJSON();
       },
     });
-    Object.defineProperty(HeldLock.prototype, 'each', { value: refuseEach, writable: true, configurable: true });
+    // `lossesFirst` would refuse the usual `({ each }) => each(…)` for its missing `this`.
+    function each(this: unknown): Promise<never> {
+      if (this instanceof HeldLock) this.#hold.host.timers.enforceNow();
+      return rejection(
+        invalid(
+          'only the tick of `schedule` has `each`: call it in a scheduled function, and start that with runNow() if you need it now',
+        ),
+      );
+    }
+    Object.defineProperty(HeldLock.prototype, 'each', { value: each, writable: true, configurable: true });
   }
 
   #disposal: Promise<LockLost | undefined> | undefined;
@@ -455,14 +464,6 @@ export class HeldLock implements AsyncDisposable {
     };
     return this.held ? this.#call(type, options, sendIfHeld) : sendIfHeld();
   }
-}
-
-function refuseEach(): Promise<never> {
-  return rejection(
-    invalid(
-      'only the tick of `schedule` has `each`: call it in a scheduled function, and start that with runNow() if you need it now',
-    ),
-  );
 }
 
 function isLoss(error: unknown): boolean {

@@ -21,6 +21,7 @@ export class Steps {
   }
 
   readonly each: Each = (...args) => {
+    this.#run.schedule.core.timers.enforceNow();
     if (this.#hasEnded)
       return rejection(invalid('`each` was called after its tick had ended: await the code that calls it'));
     const call = this.#call(args);
