@@ -100,9 +100,9 @@ test('the install commands in the manual use the current version', () => {
 
 test('each figure in the README appears in the result that it links to, and the README gives that version', () => {
   const costs = /^## What it costs$(.*?)^## /ms.exec(textOf('README.md'))?.[1] ?? '';
-  const figures = [...costs.matchAll(/\[([\d,.]+) (?:ms|MiB)\]\((bench\/results\/[\w.-]+)/g)];
-  expect(figures).toHaveLength(costs.match(/\d (?:ms|MiB)\b/g)?.length ?? -1);
-  for (const [link, figure, path = ''] of figures) {
+  const figures = [...costs.matchAll(/\[([\d,.]+)( ms| MiB)?\]\((bench\/results\/[\w.-]+)/g)];
+  expect(figures.filter(([, , unit]) => unit)).toHaveLength(costs.match(/\d (?:ms|MiB)\b/g)?.length ?? -1);
+  for (const [link, figure, , path = ''] of figures) {
     expect(found(textOf(path), /\| +([\d,.]+)(?= \|)/g), `the figure of ${link}`).toContain(figure);
     expect(costs, `the version of ${link}`).toContain(found(textOf(path), /· lockd (\S+) ·/g)[0]);
   }
