@@ -57,7 +57,7 @@ async function crashInTheMiddle(endpoints) {
     if (killed === undefined) {
       killed = event;
       child.kill('SIGKILL');
-      tell(`kill -9 ${event.name}: the job is not complete`);
+      tell(`kill -9 ${event.name}: the job is not complete, and the machine that repeats it will warn`);
     }
     return event.event === 'finished';
   });
