@@ -1,6 +1,6 @@
 /**
- * UTF-8 without `TextEncoder` or `Buffer`: the protocol code uses only ECMAScript built-ins, so that it compiles and
- * runs on every platform.
+ * UTF-8 and hexadecimal text without `TextEncoder` or `Buffer`: the protocol code uses only ECMAScript built-ins, so
+ * that it compiles and runs on every platform.
  */
 
 /**
@@ -135,4 +135,9 @@ function readUnits(source: Uint8Array, start: number, end: number, isRepaired: b
     }
   }
   return text + String.fromCharCode(...units);
+}
+
+/** Returns two lowercase hexadecimal digits for each byte. */
+export function hexOf(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }

@@ -1,4 +1,5 @@
 import { finalError } from '../../errors/errors.ts';
+import { hexOf } from '../../protocol/utf8.ts';
 import { nodeModule } from '../../time/node-module.ts';
 
 interface NodeCrypto {
@@ -24,9 +25,5 @@ function sha256(text: string): string | Promise<string> {
   const subtle = globalThis.crypto?.subtle;
   if (subtle === undefined)
     throw finalError('LOCKD_UNSUPPORTED', '`each` needs Web Crypto: serve the page with HTTPS, or from localhost');
-  return subtle.digest('SHA-256', new TextEncoder().encode(text)).then(hexOfDigest);
-}
-
-function hexOfDigest(digest: ArrayBuffer): string {
-  return Array.from(new Uint8Array(digest), (byte) => byte.toString(16).padStart(2, '0')).join('');
+  return subtle.digest('SHA-256', new TextEncoder().encode(text)).then((digest) => hexOf(new Uint8Array(digest)));
 }
