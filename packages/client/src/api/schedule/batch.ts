@@ -204,7 +204,7 @@ export class Batch {
       if (loss !== undefined) throw loss;
     }
     if (!isRepeat || schedule.core.timers.now().wallMs < scheduledAt + this.#keepMs) return;
-    const message = `the tick ${this.#tickText} is older than the \`keep\` of ${JSON.stringify(this.#name)}, so the records of its finished items may have expired, and it does not continue. Give \`each\` a longer \`keep\`, but first check which items have run: a retry of this tick can then repeat them`;
+    const message = `the tick ${this.#tickText} is older than the \`keep\` of ${JSON.stringify(this.#name)}, so the records of its finished items may have expired. The tick does not continue. Check which items have run, and then give \`each\` a longer \`keep\`. A retry of this tick can then repeat finished items`;
     throw ofLock(schedule.name, finalError('LOCKD_WAIT_TIMEOUT', message));
   }
 
