@@ -1,4 +1,4 @@
-/** Follows "Rotate certificates" in docs/operate/security.md with running clients. */
+/** Follows "Renew certificates" and "Rotate a CA" in docs/operate/security.md with running clients. */
 import { generateKeyPairSync } from 'node:crypto';
 import { appendFileSync, copyFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from '@lockd/client';
