@@ -27,7 +27,7 @@ export interface Cluster {
   >;
   /** The addresses at which this node and its clients reach the members. */
   readonly addresses: Pick<PeerAddresses, 'peerAddressOf' | 'clientAddressOf'>;
-  readonly levels: Pick<LevelKeeper, 'current' | 'commonLevel' | 'blocker' | 'raise'>;
+  readonly levels: Pick<LevelKeeper, 'current' | 'verdict' | 'raise'>;
   readonly guard?: Pick<SplitBrainGuard, 'bootstrapWarning'>;
   /** Whether the members are embedded instances. */
   readonly isInstance?: boolean;

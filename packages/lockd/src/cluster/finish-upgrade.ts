@@ -16,11 +16,10 @@ export class FinishUpgrade implements Operation {
     const { levels } = this.#cluster;
     const { current } = levels;
     if (this.#target !== undefined) return current >= this.#target ? this.#done(current) : undefined;
-    const blocker = levels.blocker();
-    if (blocker !== undefined) return refused(blocker.reason, blocker.message, { level: current });
-    const { commonLevel } = levels;
-    if (commonLevel <= current) return { ok: true, level: current, already: true };
-    if (levels.raise()) this.#target = commonLevel;
+    const verdict = levels.verdict();
+    if (verdict.type === 'blocked') return refused(verdict.reason, verdict.message, { level: current });
+    if (verdict.type === 'highest') return { ok: true, level: current, already: true };
+    if (levels.raise(verdict.level)) this.#target = verdict.level;
     return undefined;
   }
 

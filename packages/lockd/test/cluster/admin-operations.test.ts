@@ -26,7 +26,7 @@ class FakeCluster {
   readonly progress = new Map<NodeId, MemberProgress>();
   readonly addresses = new Map<NodeId, MemberAddress>();
   readonly instances = new Map<NodeId, string>();
-  readonly levels = { current: 1, commonLevel: 1, blocker: () => undefined, raise: () => true };
+  readonly levels = { current: 1, verdict: () => ({ type: 'highest' }) as const, raise: () => true };
   readonly electionTimeoutMs = 500;
   readonly clock: FakeClock;
 

@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { formatEntry, type NodeId, type ProposeResult, type RaftStatus } from '@lockd/raft';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
+import type { Cluster } from '../../src/cluster/admin-operation.ts';
+import { FinishUpgrade } from '../../src/cluster/finish-upgrade.ts';
 import { LevelKeeper } from '../../src/cluster/level-keeper.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
@@ -127,3 +129,65 @@ test.each([
     expect([keeper.isAboutToRaise(), format]).toEqual([false, connects ? LATEST_LEVEL : 1]);
   },
 );
+
+describe('a leader that supports level 3, a day after the upgrade', () => {
+  /** `othersLevel` is undefined if the other members are disconnected. */
+  function leaderOf(voters: string[], level: number, othersLevel: number | undefined) {
+    const clock = new FakeClock();
+    const own = { software: '0.3.0', level: 3, sinceMs: clock.wallMs() - DAY_MS, isEmbedded: false };
+    const table = new LockTable();
+    if (level > 1) table.raiseLevel(level, FIRST_INDEX_MIN, 1);
+    const configuration = { voters, outgoing: [], learners: [], learnersNext: [] };
+    const status = { role: 'leader', isReady: true, appliedIndex: FIRST_INDEX_MIN, configuration };
+    const proposed: number[] = [];
+    const driver = {
+      status: () => status as unknown as RaftStatus,
+      propose: (entry: Uint8Array) => {
+        proposed.push(isDeepStrictEqual(entry, formatEntry(2)) ? 2 : 3);
+        return { type: 'accepted' } as ProposeResult;
+      },
+      isConfigurationConfirmed: () => voters.includes('n1'),
+      formatInUse: () => Math.max(level, ...proposed),
+    };
+    const other = othersLevel === undefined ? undefined : { ...own, software: '0.2.0', level: othersLevel };
+    const levels = new LevelKeeper({
+      ...{ self: 'n1' as NodeId, own, clock, log: silentLogger, table, firstIndexMin: FIRST_INDEX_MIN, driver },
+      transport: { versionOf: () => other },
+    });
+    return { clock, table, levels, proposed, command: new FinishUpgrade({ driver, levels } as unknown as Cluster) };
+  }
+
+  describe.each([
+    ['support only the current level 1', 1, 1, 'not-upgraded'],
+    ['support only the current level 2', 2, 2, 'not-upgraded'],
+    ['are disconnected', 1, undefined, 'not-connected'],
+    ['support a higher level', 2, 3, 'change-pending'],
+  ])('has removed itself, and the members %s', (_, level, othersLevel, reason) => {
+    test('it proposes no level', () => {
+      const { levels, proposed } = leaderOf(['n2', 'n3'], level, othersLevel);
+      levels.tick();
+      expect(proposed).toEqual([]);
+    });
+
+    test(`finish-upgrade is refused as ${reason}`, () => {
+      const { command, proposed } = leaderOf(['n2', 'n3'], level, othersLevel);
+      expect(command.step()).toMatchObject({ ok: false, reason, level });
+      expect(proposed).toEqual([]);
+    });
+  });
+
+  test('proposes level 2 once while that entry is uncommitted, and finish-upgrade waits for it', () => {
+    const { clock, table, levels, command, proposed } = leaderOf(['n1', 'n2'], 1, 2);
+    levels.tick();
+    clock.advance(1000);
+    levels.tick();
+    expect(command.step()).toBeUndefined();
+    expect(proposed).toEqual([2]);
+    table.raiseLevel(2, FIRST_INDEX_MIN, 1);
+    expect(command.step()).toEqual({ ok: true, level: 2 });
+  });
+
+  test('finish-upgrade has nothing to do at level 3, even while a member is disconnected', () => {
+    expect(leaderOf(['n1', 'n2'], 3, undefined).command.step()).toEqual({ ok: true, level: 3, already: true });
+  });
+});
