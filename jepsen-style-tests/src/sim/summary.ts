@@ -55,6 +55,7 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'leader removed',
     'damaged node refused',
     'lost node replaced',
+    'fault: ambush: one version removed',
     'node left a full disk',
     'acquire refused early',
     'refused early, and served later',

@@ -108,6 +108,15 @@ export class Membership<Node extends Member> {
     if (this.#isSafe(configuration, changes)) this.#propose(leader, changes, chance);
   }
 
+  /** Removes the members among `nodes` in one change. */
+  remove(leader: Node, nodes: readonly Node[], chance: Chance): void {
+    const configuration = leader.status?.configuration;
+    if (configuration === undefined) return;
+    const leaving = membersOf(configuration).filter((member) => nodes.some(({ id }) => id === member));
+    const changes = leaving.map((node) => ({ type: 'remove', node }) as const);
+    if (this.#isSafe(configuration, changes)) this.#propose(leader, changes, chance);
+  }
+
   /** A careful operator changes nothing before a member with lost data is replaced, or if no quorum would be left. */
   #isSafe(configuration: Configuration, changes: readonly ConfigurationChange[]): boolean {
     if (changes.length === 0 || this.#losses.lost.size > 0) return false;

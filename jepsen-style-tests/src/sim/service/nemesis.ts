@@ -1,6 +1,6 @@
 import { membersOf, type NodeId, type TraceEvent } from '@lockd/raft';
 import type { Chance } from '@lockd/raft/testing';
-import { clientUrlOf, peerAddressOf } from 'lockd/service';
+import { clientUrlOf, LATEST_LEVEL, peerAddressOf } from 'lockd/service';
 import { ClusterFaults, type FaultDrawing } from '../raft/cluster-faults.ts';
 import { type MemberFaults, SECOND_US } from '../raft/member-faults.ts';
 import type { InjectedFault } from '../simulation.ts';
@@ -165,6 +165,7 @@ export class ServiceNemesis {
   onTransition(node: ServiceNode, event: TraceEvent): void {
     if (event.type !== 'role' || (event.state.role !== 'leader' && event.state.role !== 'candidate')) return;
     this.#ambush(node, event.state.role, this.#context.profile.ambushPerMille);
+    if (event.state.role === 'leader') this.#removeOneVersion(node);
   }
 
   /**
@@ -212,6 +213,28 @@ export class ServiceNemesis {
         if (client !== undefined) this.#context.internet.mendHost(client.host);
       } else if (what === 'mute') this.#cutFromNodes(node, 'out', chance.between(100_000, 3 * SECOND_US));
       else this.#members.stallDisk(node, chance.between(20_000, SECOND_US));
+    });
+  }
+
+  /**
+   * Sometimes ends an upgrade or a rollback by removing the members of one version, mostly that of the new leader. Slow
+   * disks prolong the change, so that the leader checks the cluster level during it.
+   */
+  #removeOneVersion(leader: ServiceNode): void {
+    const { profile, world } = this.#context;
+    if (!profile.faults.has('membership change') || this.#nodes.every(({ level }) => level === leader.level)) return;
+    // Only a leader of the later version can raise the level.
+    const drawn = this.#injector.ambush(leader.id, 'mixed-levels', leader.level === LATEST_LEVEL ? 900 : 200);
+    if (drawn === undefined) return;
+    const { name, chance } = drawn;
+    world.in(chance.between(300_000, 2 * SECOND_US), () => {
+      if (!leader.isLeader || this.#injector.isOver) return;
+      this.#injector.struck({ name, fault: 'ambush: one version removed' });
+      const isLeaderRemoved = !chance.oneIn(4);
+      const leaving = this.#nodes.filter(({ level }) => (level === leader.level) === isLeaderRemoved);
+      this.#cluster.membership.remove(leader, leaving, chance);
+      for (const other of this.#members.others(leader))
+        this.#injector.raise(other, 'diskFactor', Math.floor(1_500_000 / profile.syncMaxUs), 5 * SECOND_US);
     });
   }
 

@@ -128,7 +128,11 @@ export class ServiceNode extends Member {
       {
         log: {
           ...silentLogger,
-          info: (text) => this.#onLogged(process, text),
+          info: (text, fields) => {
+            if (text.startsWith('raising the cluster level') && !(Number(fields?.['to']) > Number(fields?.['from'])))
+              world.fail(new Violation('levels', `${this.id} proposes no higher level: ${JSON.stringify(fields)}`));
+            this.#onLogged(process, text);
+          },
           warn: (text) => this.#onLogged(process, text),
           error: (text, fields) => this.#onErrorLogged(process, text, fields),
         },
