@@ -11,7 +11,7 @@ function afterLoss(random: number, ...members: string[]): LeaderRouting {
     members.map((name) => ({ name, client: urlOf(name), role: 'voter' })),
     true,
   );
-  routing.lost(urlOf('a'), 60_000);
+  routing.lost(urlOf('a'), 60_000, 0);
   return routing;
 }
 
@@ -25,4 +25,13 @@ test("a member's client tries its own node first in every failover, unless that 
 
 test('the clients of instances without a node spread over the members', () => {
   expect([0, 0.9].map((random) => afterLoss(random, 'a', 'b', 'c').next(0))).toEqual([urlOf('b'), urlOf('c')]);
+});
+
+test('the node of a lost connection is tried again after 5 s, although nodes without a leader keep responding', () => {
+  const endpoints = ['leader', 'removed-1', 'removed-2', 'removed-3'];
+  const routing = new LeaderRouting(endpoints, () => 0);
+  routing.lost('leader', 60_000, 0);
+  const roundAt = (nowMs: number) => endpoints.map(() => routing.next(nowMs));
+  expect(roundAt(4999)).not.toContain('leader');
+  expect(roundAt(5000)).toContain('leader');
 });

@@ -148,7 +148,7 @@ describe('LeaderRouting', () => {
   test('a client does not retry an unreachable leader just because other nodes still report it as the leader', () => {
     const routes = routing();
     routes.learnLeader('a');
-    routes.lost('a', 5000);
+    routes.lost('a', 5000, 0);
     routes.failed('a', 0);
     routes.learnLeader('a');
     expect(routes.leaderToTry(100)).toBeUndefined();
@@ -157,7 +157,7 @@ describe('LeaderRouting', () => {
   test('after a connection is lost, a client tries another endpoint first, without a backoff', () => {
     const routes = routing(['a', 'b']);
     routes.learnLeader('a');
-    routes.lost('a', 5000);
+    routes.lost('a', 5000, 0);
     expect(routes.backoffMs()).toBe(0);
     expect(routes.next(0)).toBe('b');
     routes.learnLeader('a');
