@@ -1,6 +1,6 @@
 import { finalError, invalid } from '../errors/errors.ts';
 import { ownName, shownInfo } from '../errors/shown.ts';
-import type { NameInfo } from '../protocol/index.ts';
+import { type NameInfo, originalName, type ScheduleInfo } from '../protocol/index.ts';
 import { checkName } from './options/checks.ts';
 
 /**
@@ -51,6 +51,12 @@ export class Names {
       waiter.blockedOn === undefined ? waiter : { ...waiter, blockedOn: own(waiter.blockedOn) },
     );
     return { ...info, name: own(info.name), holders, waiters };
+  }
+
+  /** Converts a row of the list of schedules. */
+  schedule(row: ScheduleInfo): ScheduleInfo {
+    const { name, batch } = row;
+    return { ...row, name: this.own(name), ...(batch && { batch: { ...batch, step: originalName(batch.step) } }) };
   }
 }
 

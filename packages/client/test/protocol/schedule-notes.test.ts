@@ -19,3 +19,15 @@ it.each(['', 'x'.repeat(41), '<b>', 'a=b', 'é', '\u001b[2J'])('neither writes n
 it.each(['a pattern=b', 'a\n'])('leaves out the code %j, which would end its field', (code) => {
   expect(noteKey({ ...NOTE, code })).toBe(keyWith(''));
 });
+
+it.each([
+  ['a%20b/ended/1/2//4/5', 'a b'],
+  ['a/ended/1/2/3/4/5/later', 'a'],
+  ['100%/ended/1/2/3/4/5', undefined],
+  ['\ud800/ended/1/2/3/4/5', undefined],
+  ['a/later/1/2/3/4/5', undefined],
+])('the counts %j have the step %j, and leave their note valid', (field, step) => {
+  const each = step && expect.objectContaining({ step, done: 1, failed: 2, scheduledAt: 4, token: 5 });
+  const note = noteOf(`lockd:schedule exists next=1970-01-01T00:00:01.000Z each=${field} pattern=@daily`);
+  expect(note).toEqual({ type: 'exists', next: 1000, each, pattern: '@daily' });
+});

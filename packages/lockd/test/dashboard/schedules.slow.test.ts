@@ -126,6 +126,28 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     await screenshot('schedule-stuck');
   });
 
+  test('a batch shows its step as text, and a bar only if its total is known', async () => {
+    let items: Iterable<number> = [1, 2, 3, 4];
+    let finish = (): void => {};
+    const finished = new Promise<void>((resolve) => (finish = resolve));
+    const job = client.schedule('billing/batch', '@yearly', ({ each }) =>
+      each('<img src=x>', items, { id: String }, (item) => item === 4 && finished),
+    );
+    onTestFinished(async () => void (await job.stop().then(() => client.forgetSchedule(job.name))));
+    const run = job.runNow();
+    const { page, overflow } = await open('schedules');
+    await page.getByText('"<img src=x>": 3 of 4 done').waitFor();
+    const [bar, done] = await Promise.all(['.progress', '.done'].map((part) => page.locator(part).boundingBox()));
+    expect(Number(done?.width) / Number(bar?.width)).toBeCloseTo(0.75);
+    expect([await page.locator('img').count(), await overflow()]).toEqual([0, 0]);
+    finish();
+    await run;
+    items = [1, 2].values();
+    await job.runNow();
+    await page.getByText(': 2 done').waitFor();
+    expect(await page.getByRole('progressbar').count()).toBe(0);
+  });
+
   test('a paused job shows who paused it and until when, and keeps an earlier failure', async () => {
     for (const name of ['billing/invoices', 'billing/exchange-rates']) {
       await client.pauseSchedule(name, { for: '2h', metadata: { by: 'ops@admin-1' } });

@@ -141,3 +141,16 @@ test.each([
   expect(told(report)).toMatch(text);
   expect(told(report)).not.toContain('forget');
 });
+
+const EACH = { step: 'send', state: 'running', done: 3, failed: 1, total: 9, scheduledAt: at(0), token: 7 } as const;
+
+test.each<[string, Partial<HolderInfo> | undefined, string[], string | undefined]>([
+  ['their run holds the lock', { token: 7 }, [], 'Step send: 3 of 9 done, 1 failed.'],
+  ['its client is gone', { token: 7, isDisconnected: true }, [], 'Step send: 3 of 9 done, 1 failed, disconnected.'],
+  ['the lock is free', undefined, [], 'Step send: 3 of 9 done, 1 failed, stopped.'],
+  ['another run holds the lock', { token: 8 }, [], undefined],
+  ['a later tick has started', undefined, [keys.started(1)], undefined],
+])('the counts of a running step are described truly if %s', (_, holder, later, expected) => {
+  const report = reportOf([keys.started(0), keys.exists(0, { each: EACH }), ...later], holder && 0, holder);
+  expect(explainSchedule('job', report, at(5), String).find((text) => text.startsWith('Step'))).toBe(expected);
+});

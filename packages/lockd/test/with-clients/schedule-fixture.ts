@@ -2,6 +2,8 @@ import type { LockClient, ScheduledJob, ScheduleOptions, Tick } from '@lockd/cli
 import { notesOf, ticksOf } from '@lockd/client/protocol';
 import { TestCluster } from 'lockd/service';
 import { onTestFinished, vi } from 'vitest';
+import { MemoryGuard } from '../../src/requests/memory-guard.ts';
+import { RecordAdmission } from '../../src/requests/record-admission.ts';
 
 export const MINUTELY = '* * * * *';
 export const DAILY = '0 3 * * *';
@@ -51,6 +53,15 @@ export async function setUp(level?: number) {
   };
   const notes = async () => notesOf(await (await connect()).inspect('job'));
   return { warnings, notes, cluster, connect, a, b, starts, errors, schedule, cutOff, lag, states, jumpTo };
+}
+
+/** Makes the nodes refuse the notes that contain `text`, for lack of memory. Returns a function that ends that. */
+export function refuseNotes(text = 'lockd:schedule'): () => void {
+  const claims = vi.spyOn(RecordAdmission.prototype, 'claimReserved');
+  const hasRoom = vi
+    .spyOn(MemoryGuard.prototype, 'hasRoomFor')
+    .mockImplementation(() => !JSON.stringify(claims.mock.calls.splice(0).at(-1) ?? []).includes(text));
+  return () => hasRoom.mockRestore();
 }
 
 export function untilAborted({ signal }: Tick): Promise<never> {

@@ -1,9 +1,7 @@
 import { noteKey, tickKey } from '@lockd/client/protocol';
 import { describe, expect, test, vi } from 'vitest';
 import { Connection } from '../../src/gateway/connection.ts';
-import { MemoryGuard } from '../../src/requests/memory-guard.ts';
-import { RecordAdmission } from '../../src/requests/record-admission.ts';
-import { DAILY, MINUTELY, PREFIX, setUp, untilAborted } from './schedule-fixture.ts';
+import { DAILY, MINUTELY, PREFIX, refuseNotes, setUp, untilAborted } from './schedule-fixture.ts';
 
 const HOURLY = '0 * * * *';
 const at = (time: string): number => Date.parse(`2027-03-${time}Z`);
@@ -59,14 +57,11 @@ describe('the record that a schedule exists', () => {
 
   test('causes a warning if it is refused, and neither stops nor repeats a tick', async () => {
     const { cluster, a, starts, errors, schedule, notes, warnings } = await setUp();
-    const claims = vi.spyOn(RecordAdmission.prototype, 'claimReserved');
-    vi.spyOn(MemoryGuard.prototype, 'hasRoomFor').mockImplementation(
-      () => !JSON.stringify(claims.mock.lastCall).includes('lockd:schedule'),
-    );
+    const admitNotes = refuseNotes();
     schedule(a, '* * * * * *');
     await cluster.advance('5.5s');
     await cluster.advanceUntil(a.close());
-    claims.mock.calls.push([[] as never]);
+    admitNotes();
     expect([starts.length, errors, await notes()]).toEqual([5, [], []]);
     expect(warnings()).toEqual(Array(4).fill(expect.stringMatching(/^LOCKD_SCHEDULE_UNRECORDED/)));
   });

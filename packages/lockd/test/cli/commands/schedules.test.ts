@@ -74,6 +74,25 @@ test('lockd schedules shows the name and code of the last error', async () => {
   expect((await client.listSchedules('tax'))[0]?.lastError).toEqual({ name: 'DbError', code: '23505' });
 });
 
+test('lockd schedules and why show the counts of `each` during and after a run, with the step as text', async () => {
+  const step = 'send \u001b[2J';
+  let finish = (): void => {};
+  const finished = new Promise<void>((resolve) => (finish = resolve));
+  const job = client.schedule('batch', '@yearly', ({ each }) =>
+    each(step, [1, 2, 3], { id: String }, (item) => item === 3 && finished),
+  );
+  const run = job.runNow();
+  const listing = async () => (await lockd('schedules', 'batch')).stdout;
+  await expect.poll(listing).toContain(String.raw`("send \u001b[2J": 2 of 3 done)`);
+  expect((await listing()).match(/running/g)).toHaveLength(1);
+  expect((await lockd('why', 'batch')).stdout).toContain(String.raw`Step "send \u001b[2J": 2 of 3 done.`);
+  finish();
+  await run.then(job.stop);
+  const batch = { step, state: 'ended', done: 3, failed: 0, total: 3 };
+  expect(JSON.parse((await lockd('schedules', 'batch', '-o', 'json')).stdout)).toMatchObject({ batch });
+  expect(JSON.parse((await lockd('why', 'batch', '-o', 'json')).stdout)).toMatchObject({ schedule: { batch } });
+});
+
 test('lockd release --force announces that a tick is resumed, and --fail-tick ends it during the break', async () => {
   await record('runaway', keys.started(0));
   await client.acquire('runaway');

@@ -1,0 +1,58 @@
+import { codeOf, frameOf, nameOf } from '../../errors/error-traits.ts';
+import { MAX_ITEMS_SHOWN, shortList } from '../../errors/warnings.ts';
+import type { EachFailure } from '../options/each-options.ts';
+
+/** Beyond this many kinds only an error's name counts, so that many codes cannot hide a `TypeError`. */
+const MAX_EXACT_KINDS = 10;
+/** Further errors share one kind. */
+const MAX_KINDS = 20;
+const MAX_IDS_OF_A_KIND = 10_000;
+
+/** An item, or the list. */
+export interface Subject {
+  /** Identifies it in messages. */
+  readonly label: string;
+  readonly id?: string;
+}
+
+/** The errors of one call of `each`. They are grouped into kinds, so that a frequent one cannot hide a rare one. */
+export class Failures {
+  readonly #first: { readonly label: string; readonly error: unknown }[] = [];
+  readonly #kinds = new Map<string, { readonly error: unknown; count: number; readonly ids: string[] }>();
+  #count = 0;
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Returns the error's kind. */
+  add({ label, id }: Subject, error: unknown): string {
+    if (this.#count++ < MAX_ITEMS_SHOWN) this.#first.push({ label, error });
+    const kind = this.#kindOf(error);
+    const failure = this.#kinds.get(kind) ?? { error, count: 0, ids: [] };
+    this.#kinds.set(kind, failure);
+    failure.count += 1;
+    if (id !== undefined && failure.ids.length < MAX_IDS_OF_A_KIND) failure.ids.push(id);
+    return kind;
+  }
+
+  toError(isIncomplete: boolean): AggregateError {
+    const errors = this.#first.map(({ error }) => error);
+    const labels = this.#first.map(({ label }) => label);
+    const count = this.#count === 1 ? '1 error' : `${this.#count} errors`;
+    const rest = isIncomplete ? ', and did not reach the end of its list' : '';
+    const message = `\`each\` had ${count}, in ${shortList(labels, this.#count)}${rest}. See \`errors\` for the first causes, and \`failures\` for each kind of error with its IDs`;
+    const aggregate = new AggregateError(errors, message, { cause: errors[0] });
+    const value: EachFailure[] = [...this.#kinds.values()];
+    // Not enumerable, like `errors`, so that a logger does not print every ID.
+    return Object.defineProperty(aggregate, 'failures', { value, writable: true, configurable: true });
+  }
+
+  #kindOf(error: unknown): string {
+    const kinds = this.#kinds;
+    const name = nameOf(error) ?? '';
+    const exact = [name, codeOf(error), frameOf(error)].join(' ');
+    if (kinds.has(exact) || kinds.size < MAX_EXACT_KINDS) return exact;
+    return kinds.has(name) || kinds.size < MAX_KINDS ? name : '';
+  }
+}
