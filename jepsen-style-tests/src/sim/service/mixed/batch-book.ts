@@ -1,4 +1,4 @@
-import { type EachResult, type HeldLock, LockdError, type NameInfo } from '@lockd/client';
+import { type EachFailure, type EachResult, type HeldLock, LockdError, type NameInfo } from '@lockd/client';
 import { ticksOf } from '@lockd/client/protocol';
 import { Violation } from '../../world/violation.ts';
 import type { Observer } from './observer.ts';
@@ -105,6 +105,11 @@ export class BatchBook {
     if (!(error instanceof AggregateError && error.errors.every((each) => each === THROWN))) return;
     const omitted = jobs.find((job) => runOf(job) === undefined && !this.#isDone(job));
     if (omitted !== undefined) throw new Violation('no item lost', `${omitted} is omitted, because another has failed`);
+    const named = (Reflect.get(error, 'failures') as EachFailure[]).flatMap(({ ids }) =>
+      ids.map((id) => jobs[Number(id)]),
+    );
+    const misnamed = runs.find(({ job, isDone }) => named.includes(job) === isDone);
+    if (misnamed !== undefined) throw new Violation('each names its failed items', `${misnamed.job}: ${named.join()}`);
   }
 
   /** Checks that the cluster shows no tick as a success if `each` has rejected in all its runs. */

@@ -6,7 +6,7 @@ import type { Drawn, EACH, Table } from './options.ts';
 import { clusterName, type Grant, type JobRun, jobOf, type Scope, THROWN } from './scope.ts';
 
 export const EACH_ARGS = {
-  list: ['array', 'generator', 'async generator'],
+  list: ['array', 'generator', 'async generator', 'ended by close()'],
   items: [6, 2, 14],
   /** All three types give the same ID. */
   id: ['number', 'string', 'bigint'],
@@ -71,6 +71,7 @@ export async function runEach(scope: Scope, step: EachStep): Promise<void> {
   async function* asyncGenerator(): AsyncGenerator<number> {
     for (const id of generator()) {
       await stage.sleep(FETCH_MS);
+      if (step.list === 'ended by close()' && actor.isClosing) return;
       yield id;
     }
   }
@@ -126,7 +127,7 @@ export async function runEach(scope: Scope, step: EachStep): Promise<void> {
     const body = [{ ...step, call: 'eachOfTick', close: false }];
     stage.startSuccessor?.(actor, { call: 'schedule', name, workMs: 0, forMs: SUCCESSOR_MS, body });
   }
-  const list = { array: ids, generator: generator(), 'async generator': asyncGenerator() }[step.list];
+  const list = step.list === 'array' ? ids : step.list === 'generator' ? generator() : asyncGenerator();
   try {
     const result = await each('send', list, { id: ID_OF[step.id], concurrency, key, keep }, runItem);
     check(() => book.settled(call, result));
