@@ -9,6 +9,7 @@ import type { Timing } from './scenarios/context.ts';
 import { type CostOptions, runCost } from './scenarios/cost.ts';
 import { type CrashOptions, runCrash } from './scenarios/crash.ts';
 import { runCrashMachines } from './scenarios/crash-machines.ts';
+import { type EachOptions, runEach } from './scenarios/each.ts';
 import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
 import { runFailover } from './scenarios/failover.ts';
 import { type FleetOptions, type LearnersOptions, runFleet, runLearners } from './scenarios/fleet.ts';
@@ -371,6 +372,15 @@ withCommon(program.command('schedules'))
   .option('--count <n>', 'schedules whose start and tick are measured', wholeNumber, 10_000)
   .action(async (options: CommonOptions & SchedulesOptions) => {
     await runReport(options, (context) => runSchedules(context, options));
+  });
+
+withCommon(program.command('each'))
+  .description('items a second of a batch, and its memory when every item fails, beside lockd 0.12.0')
+  .option('--repeats <n>', 'rounds', wholeNumber, 9)
+  .option('--seconds <n>', 'measured time of each batch', positiveNumber, 5)
+  .option('--failing <n>', 'items of the batch that fails', wholeNumber, 100_000)
+  .action(async (options: CommonOptions & EachOptions) => {
+    await runReport(options, (context) => runEach(context, options));
   });
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
