@@ -258,12 +258,72 @@ test('the recipe for a leader that hangs logs a failed poll, and polls again', a
   expect([poll.mock.calls.length, error.mock.calls]).toEqual([3, [['the database is down']]]);
 });
 
+/** Returns the guide's `monthOf` for a time zone. */
+function monthIn(timeZone: string): (date: Date) => string {
+  const [source] = SNIPPETS.flatMap(({ code }) => /^function monthOf.*?^}/ms.exec(code) ?? []);
+  return runInNewContext(`(${source})`, { timeZone });
+}
+
+describe.each(['Europe/London', 'Europe/Berlin', 'Asia/Kolkata', 'Australia/Sydney', 'America/New_York'])(
+  'the month key in %s',
+  (timeZone) => {
+    const monthOf = monthIn(timeZone);
+    const oldMonthOf = (date: Date) => date.toISOString().slice(0, 7);
+
+    test('is that of each of 13 months, at every hour of their first and last days', { tags: 'thorough' }, async () => {
+      await using cluster = await testCluster();
+      const locks = await cluster.connect();
+      const patterns = Array.from({ length: 48 }, (_, index) => `0 ${index % 24} ${index < 24 ? 1 : 'L'} * *`);
+      for (let month = 0; month < 13; month++) {
+        const middles = [month + 1, month].map((index) => new Date(Date.UTC(2027, index, 15)));
+        await cluster.setDate(middles[1] as Date);
+        const jobs = patterns.map((pattern) => locks.schedule(pattern, pattern, { timeZone }, () => {}));
+        const keys = jobs.map(({ next }) => monthOf(next as Date));
+        await cluster.advanceUntil(Promise.all(jobs.map(({ stop }) => stop())));
+        expect(keys).toEqual(middles.flatMap((date) => Array(24).fill(oldMonthOf(date))));
+      }
+    });
+
+    test.each([
+      ['0 0 1 * *', 'charge-v2'],
+      ['0 22 L * *', 'charge-v2'],
+      ['0 0 1,2,15,L * *', 'charge'],
+      ['0 22 1,2,15,L * *', 'charge'],
+    ])(
+      'bills once a month at "%s", through the switch that the changelog describes',
+      { tags: 'thorough' },
+      async (pattern, newStep) => {
+        await using cluster = await testCluster({ startDate: '2027-01-10T00:00:00Z' });
+        const locks = await cluster.connect();
+        const charges = [0, 0, 0, 0];
+        for (const month of charges.keys()) {
+          const [step, keyOf] = month < 2 ? ['charge', oldMonthOf] : [newStep, monthOf];
+          const job = locks.schedule('billing', pattern, { timeZone }, ({ each, scheduledAt }) =>
+            each(step, [1], { id: String, key: keyOf(scheduledAt), keep: '62d' }, () => (charges[month] as number)++),
+          );
+          while (Number(job.next) < Date.UTC(2027, month + 1, 10)) {
+            await cluster.setDate(job.next as Date);
+            await cluster.advance('2s');
+          }
+          await job.stop();
+        }
+        // A daily job also bills the month in which it is first deployed.
+        expect(charges.slice(1)).toEqual([1, 1, 1]);
+      },
+    );
+  },
+);
+
 describe('the batch recipes', () => {
   /** Three customers. The first request of `failing` is declined. */
   async function shop(failing: string) {
     const cluster = await testCluster({ startDate: '2027-03-01T02:59:59Z' });
     onTestFinished(() => cluster.close());
-    vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() =>
+      expect(warn.mock.calls.filter(([, options]) => options?.code === 'LOCKD_INVALID')).toEqual([]),
+    );
+    const logged: unknown[][] = [];
     const effects: string[] = [];
     const failures = new Set([failing]);
     const effect = async (what: string) => {
@@ -279,6 +339,7 @@ describe('the batch recipes', () => {
         schedule: (...args: Parameters<LockClient['schedule']>) => jobs.push(locks.schedule(...args)),
       },
       pool: { query: async (_: string, [after = 0] = []) => ({ rows: customers.filter(({ id }) => id > after) }) },
+      ...{ timeZone: 'UTC', monthOf: monthIn('UTC'), onError() {} },
       activeCustomers: () => customers,
       payments: { charge: (id: number) => effect(`charge ${id}`) },
       sendReceipt: (id: number) => effect(`receipt ${id}`),
@@ -286,12 +347,19 @@ describe('the batch recipes', () => {
       db: { tenants: () => [{ id: 'a' }, { id: 'b' }], users: () => [{ id: 1 }], countDigests: () => effects.length },
       sendDigest: ({ id }: { id: string }) => effect(`digest ${id}`),
       sendSummary: (count: number) => effect(`summary ${count}`),
-      console: { log() {}, error() {} },
+      console: { log() {}, error: (...args: unknown[]) => logged.push(args) },
       process: { on() {} },
     };
     const jumpTo = (date: string) => cluster.setDate(`2027-${date}Z`).then(() => cluster.advance('3s'));
-    const start = (text: string) => run(text, globals).then(() => cluster.advance('2s'));
-    return { effects, start, jumpTo, retry: () => cluster.advanceUntil((jobs.at(-1) as ScheduledJob).runNow()) };
+    const start = (text: string, more = {}) => run(text, { ...globals, ...more }).then(() => cluster.advance('2s'));
+    return {
+      effects,
+      effect,
+      logged,
+      start,
+      jumpTo,
+      retry: () => cluster.advanceUntil((jobs.at(-1) as ScheduledJob).runNow()),
+    };
   }
 
   test.each([
@@ -320,26 +388,51 @@ describe('the batch recipes', () => {
     expect(effects).toEqual(['digest b/1', 'digest a/1', 'summary 2']);
   });
 
-  test('with `key` charge once a month, and retry on the next day', async () => {
-    const { effects, start, jumpTo } = await shop('charge 2');
-    await start("each('charge', activeCustomers(), { id: (customer) => customer.id, key");
-    for (const day of ['03-02', '03-31']) await jumpTo(`${day}T02:59:59`);
-    expect(effects).toEqual(['charge 1', 'charge 3', 'charge 2']);
-    await jumpTo('04-01T02:59:59');
-    expect(effects.slice(3)).toEqual(['charge 1', 'charge 2', 'charge 3']);
+  test('with PostgreSQL log the rejection and the failed IDs, and charge again in April', async () => {
+    const { effects, logged, start, jumpTo } = await shop('charge 2');
+    await start('LIMIT 500');
+    expect(logged).toEqual([[expect.any(AggregateError)], [new Error('declined'), 'IDs: 2']]);
+    await jumpTo('04-01T01:59:59');
+    expect(effects).toEqual(['charge 1', 'charge 3', 'charge 1', 'charge 2', 'charge 3']);
+  });
+
+  test('for bulk calls send each row once, although one is deleted before the retry', async () => {
+    const { effects, effect, start, jumpTo, retry } = await shop('50..99');
+    const rows = Array.from({ length: 100 }, (_, index) => index + 1);
+    const query = async (_: string, range?: [number, number]) => ({
+      rows: range ? rows.filter((id) => id >= range[0] && id < range[1]) : [{ last: '100' }],
+    });
+    const sendMany = (ids: number[]) => effect(`${ids[0]}..${ids.at(-1)}`);
+    await start('rangeStarts', { pool: { query }, mailer: { sendMany } });
+    await jumpTo('03-01T08:59:59');
+    rows.shift();
+    await retry();
+    expect(effects).toEqual(['1..49', '100..100', '50..99']);
+  });
+
+  test('for a run at start run the items once for each release', async () => {
+    await using cluster = await testCluster();
+    const indexed: string[] = [];
+    for (const RELEASE of ['1.0', '1.0', '1.1']) {
+      const globals = { process: { env: { RELEASE } }, allProducts: () => [{ id: 1 }] };
+      const work = await run('allProducts', { ...globals, indexProduct: () => indexed.push(RELEASE) }, 'work');
+      await run('search-index:start', { ...globals, work, locks: await cluster.connect() });
+      await cluster.advance(100);
+    }
+    expect(indexed).toEqual(['1.0', '1.1']);
   });
 
   test('for the move to `each` skip the items of the hand-written loop', async () => {
     const { effects, start, retry } = await shop('invoice 2');
     await start('let failures');
-    await start('({ each, scheduledAt }) =>\n  each');
+    await start("each('send', activeCustomers()");
     await retry();
     expect(effects).toEqual(['invoice 1', 'invoice 3', 'invoice 2']);
   });
 });
 
 test('the recipe for a file yields its lines, without the empty ones', async () => {
-  const path = new URL('batches.md', GUIDES);
+  const path = new URL('../reference/batches.md', GUIDES);
   const lines = await run<AsyncIterable<string>>('linesOf', { open, path }, 'linesOf(path)');
   const read: string[] = [];
   for await (const line of lines) read.push(line);
