@@ -1,7 +1,7 @@
-import { isOfClose, LockLost } from '../errors/errors.ts';
-import { errorText, MAX_ITEMS_SHOWN, shortList } from '../errors/warnings.ts';
-import type { WarningClock } from '../protocol/warn.ts';
-import { HeldLock } from './held-lock.ts';
+import { isOfClose, LockLost } from '../../errors/errors.ts';
+import { errorText, MAX_ITEMS_SHOWN, shortList } from '../../errors/warnings.ts';
+import type { WarningClock } from '../../protocol/warn.ts';
+import { HeldLock } from '../held-lock.ts';
 import { type JobResults, type JobRun, labelOf } from './job-results.ts';
 
 const USE_EACH = 'If it is part of that job, run it with `tick.each`';

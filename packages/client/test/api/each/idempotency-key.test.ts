@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
-import { idempotencyKeyOf } from '../../../src/api/schedule/idempotency-key.ts';
+import { idempotencyKeyOf } from '../../../src/api/each/idempotency-key.ts';
 
 /** Providers store these keys, so a change would charge customers twice. */
 const FIXED = [

@@ -1,6 +1,6 @@
 import type { EachFailure } from '@lockd/client';
 import { expect, test } from 'vitest';
-import { Failures } from '../../../src/api/schedule/failures.ts';
+import { Failures } from '../../../src/api/each/failures.ts';
 
 function failuresOf(count: number, errorOf: (item: number) => unknown): EachFailure[] {
   const failures = new Failures();

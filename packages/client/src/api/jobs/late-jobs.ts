@@ -1,7 +1,7 @@
-import { type AbortTarget, offAbort, onAbort } from '../errors/abort-relay.ts';
-import { Deferred } from '../errors/deferred.ts';
-import type { Hold } from '../locks/hold.ts';
-import type { HeldLock } from './held-lock.ts';
+import { type AbortTarget, offAbort, onAbort } from '../../errors/abort-relay.ts';
+import { Deferred } from '../../errors/deferred.ts';
+import type { Hold } from '../../locks/hold.ts';
+import type { HeldLock } from '../held-lock.ts';
 
 /**
  * Lets `close({ drain })` stop a batch between two items. A late job has started during the drain, inside a lock whose
