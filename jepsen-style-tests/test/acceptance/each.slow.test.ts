@@ -43,7 +43,7 @@ test.each(upgradesSince('0.4.0'))(
     expect(sent.toSorted((a, b) => a - b)).toEqual(customers);
 
     const why = ['why', 'shop/invoices', '--endpoints', client];
-    const env = { LOCKD_CLIENT_TOKEN: 'billing' };
+    const env = { LOCKD_CREDENTIALS: 'billing' };
     expect((await runCli(why, env)).stdout).toContain('Step send: 100 of 100 done.');
   },
   240_000,
