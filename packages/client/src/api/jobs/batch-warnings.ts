@@ -30,6 +30,18 @@ const ownersByTick = new WeakMap<HeldLock, BatchWarnings>();
 /**
  * Names the items of ticks that `close()` may repeat or drop. Their rejections do not suffice, because an interrupted
  * tick reports no error. This class only warns, and decides nothing.
+ *
+ * | Event during `close()`                         | Method                | Warning                 |
+ * | ---------------------------------------------- | --------------------- | ----------------------- |
+ * | The signals abort while items run              | `aborted`             | LOCKD_RESULT_UNRECORDED |
+ * | An item starts after an abort that named none  | `started`             | LOCKD_RESULT_UNRECORDED |
+ * | `each` aborts its tick, and so a job beside it | `eachInterrupted`     | LOCKD_RESULT_UNRECORDED |
+ * | An item throws, or ends as interrupted         | `failed`              | LOCKD_RESULT_UNRECORDED |
+ * | A tick throws in the overtime                  | `tickThrewInOvertime` | LOCKD_RESULT_UNRECORDED |
+ * | A job outside `each` is not started            | `refused`             | LOCKD_JOBS_REFUSED      |
+ *
+ * The first two rows name only items that are interrupted, or may belong to a hand-written loop. The other methods
+ * track what is running, and report the remaining refusals.
  */
 export class BatchWarnings {
   readonly #results: JobResults;
