@@ -98,15 +98,18 @@ test('the install commands in the manual use the current version', () => {
   expect(found([...pages.values()].join('\n'), /\blockd-(\d[\w.-]+)\.tgz/g)).toEqual([version]);
 });
 
-test('each figure in the README appears in the result that it links to, and the README gives that version', () => {
-  const costs = /^## What it costs$(.*?)^## /ms.exec(textOf('README.md'))?.[1] ?? '';
-  const figures = [...costs.matchAll(/\[([\d,.]+)( ms| MiB)?\]\((bench\/results\/[\w.-]+)/g)];
-  expect(figures.filter(([, , unit]) => unit)).toHaveLength(costs.match(/\d (?:ms|MiB)\b/g)?.length ?? -1);
-  for (const [link, figure, , path = ''] of figures) {
-    expect(found(textOf(path), /\| +([\d,.]+)(?= \|)/g), `the figure of ${link}`).toContain(figure);
-    expect(costs, `the version of ${link}`).toContain(found(textOf(path), /· lockd (\S+) ·/g)[0]);
-  }
-});
+test.each(['README.md', 'docs/reference/costs.md'])(
+  'each figure in %s appears in the result that it links to, and the page gives that version',
+  (page) => {
+    const costs = /^## What it costs$(.*?)^## /ms.exec(textOf(page))?.[1] ?? textOf(page);
+    const figures = [...costs.matchAll(/\[([\d,.]+)( ms| MiB)?\]\([./]*(bench\/results\/[\w.-]+)/g)];
+    expect(figures.filter(([, , unit]) => unit)).toHaveLength(costs.match(/\d (?:ms|MiB)\b/g)?.length ?? -1);
+    for (const [link, figure, , path = ''] of figures) {
+      expect(found(textOf(path), /\| +([\d,.]+)(?= \|)/g), `the figure of ${link}`).toContain(figure);
+      expect(costs, `the version of ${link}`).toContain(found(textOf(path), /· lockd (\S+) ·/g)[0]);
+    }
+  },
+);
 
 test('the manual, the home page and the manifest use one Kubernetes selector', () => {
   const shown = [...pages.values(), textOf('deploy/kubernetes-embedded.yaml')].join('\n');

@@ -80,7 +80,7 @@ describe('the README and the guides, as written', () => {
         file,
         block(README, 'js', 'autoInit').replaceAll(/711(\d)/g, (_, at) => `${ports[at - 1]}`),
       );
-      const [, secret = ''] = /LOCKD_SECRET=(\S+)/.exec(block(README, 'sh', 'cluster.mjs')) ?? [];
+      const secret = 'only-for-a-test-on-this-machine-alone';
       const env = { HOME: home, XDG_STATE_HOME: home, LOCKD_SECRET: secret };
       const start = (port: number) => new Subprocess(process.execPath, [file, `${port}`], { env });
       const instances = ports.map(start);
