@@ -75,6 +75,9 @@ const EXACT_QUESTIONS = {
   'wrong secret': 'operate/troubleshooting.html#wrong-secret',
   'restore standalone cluster': 'operate/backup.html#restore-a-standalone-cluster',
   'cancel waiting for a lock': 'guides/locks.html#cancel-waiting',
+  'force unlock': 'operate/inspecting.html#how-do-i-force',
+  watchdog: 'start/faq.html#do-i-need-a-watchdog',
+  'batch progress': 'guides/batches.html#follow-the-progress',
 };
 const MAIN_PAGES = { home: '', guide: 'guides/schedules.html', embed: 'api/lockd.html', questions: 'start/faq.html' };
 const DESKTOP = { width: 1440, height: 900 };
