@@ -23,6 +23,7 @@ describe('CLI flags in the manual', () => {
     '--create-home',
     '--disable-warning',
     '--entrypoint',
+    '--foreground',
     '--from-literal',
     '--help',
     '--hostname',

@@ -4,8 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { HeldLock, LockClient } from '@lockd/client';
 import { until } from '@lockd/testkit';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { FORWARDED, runGuarded } from '../../../src/cli/run/guarded-command.ts';
+import { isAlive } from './processes.ts';
+import { Script } from './script.ts';
 
 const SIGNALS = [...FORWARDED, 'SIGTSTP', 'SIGCONT'] as const;
 
@@ -52,4 +54,55 @@ test("lockd run warns that it cannot stop another user's process, both on a sign
   kill.mockRestore();
   writeFileSync(end, '');
   expect(await ended).toEqual({ exitCode: 75, wasSignaled: true });
+});
+
+describe.runIf(process.platform === 'linux')("a script's step under timeout(1)", () => {
+  async function guard(text: string, close = false) {
+    const script = new Script(text);
+    const loss = new AbortController();
+    const lock = { name: 'x', token: 7, held: true, remaining: 600_000, signal: loss.signal } as HeldLock;
+    const on = vi.fn<(name: string, listener: (event: object) => void) => () => void>(() => () => {});
+    const ended = runGuarded({ on } as unknown as LockClient, lock, script.command, { close });
+    const suspect = () => on.mock.lastCall?.[1]({ remainingMs: 1000 });
+    return { script, loss, ended, suspect, step: await script.pidOf('step') };
+  }
+
+  test('is killed when the lock is lost, unlike a daemon', async () => {
+    const { script, loss, ended, step } = await guard('setsid ./worker daemon & timeout 1h ./worker step :');
+    await script.pidOf('daemon');
+    loss.abort(new Error('lock "x" is lost'));
+    expect([(await ended).exitCode, isAlive(step)]).toEqual([75, false]);
+    expect(said).toBe('lockd: lock "x" is lost. Killing the command.\n');
+    await script.finish('daemon');
+  });
+
+  test('gets SIGTERM when no node responds', async () => {
+    const { script, ended, suspect } = await guard('timeout 1h ./worker step');
+    suspect();
+    expect([(await ended).exitCode, script.log]).toEqual([75, ['step TERM']]);
+    expect(said).toContain('canceled because no node responded. Sending SIGTERM');
+  });
+
+  test('gets SIGTERM after a cancellation with -o, but does not keep the lock', async () => {
+    const { script, ended } = await guard('timeout 1h ./worker step :', true);
+    process.emit('SIGTERM', 'SIGTERM');
+    await ended;
+    expect(said).toContain('canceled by SIGTERM. Sending SIGTERM');
+    await script.logged('step TERM');
+    await script.finish('step');
+  });
+
+  test('survives a normal end after SIGUSR1', async () => {
+    const { script, ended } = await guard('trap "exit 0" USR1; timeout 1h ./worker step & wait');
+    process.emit('SIGUSR1', 'SIGUSR1');
+    expect([(await ended).exitCode, said]).toEqual([0, '']);
+    await script.finish('step');
+  });
+
+  test('gets SIGTERM if a signal arrives while background processes keep the lock', { tags: 'thorough' }, async () => {
+    const { script, ended } = await guard('(timeout 1h ./worker step; ./worker next) &');
+    await until('the command to exit', () => said.includes('keep the lock'));
+    process.emit('SIGINT', 'SIGINT');
+    expect([(await ended).exitCode, script.log]).toEqual([0, ['step TERM']]);
+  });
 });

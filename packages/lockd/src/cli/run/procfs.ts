@@ -1,0 +1,46 @@
+/** Reads processes from Linux's /proc. */
+import { readFileSync } from 'node:fs';
+import { readdir, readFile } from 'node:fs/promises';
+
+export interface ProcessStat {
+  readonly pid: number;
+  readonly command: string;
+  /** One letter, as in `ps`. */
+  readonly state: string;
+  readonly parent: number;
+  readonly group: number;
+  readonly session: number;
+  /** In clock ticks since boot. It distinguishes processes that have had the same ID. */
+  readonly startTime: number;
+}
+
+export async function processesOfProc(): Promise<readonly ProcessStat[]> {
+  const pids = (await readdir('/proc').catch(() => [])).filter((name) => /^\d+$/.test(name));
+  // A read fails if the process has exited in the meantime.
+  const texts = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')));
+  return texts.flatMap((text) => parseStat(text) ?? []);
+}
+
+/** Returns undefined if /proc does not list the process. */
+export function processOfProc(pid: number): ProcessStat | undefined {
+  try {
+    return parseStat(readFileSync(`/proc/${pid}/stat`, 'utf8'));
+  } catch {
+    return undefined;
+  }
+}
+
+function parseStat(text: string): ProcessStat | undefined {
+  const match = /^(\d+) \((.*)\) (\S+) (\d+) (\d+) (\d+) (?:\S+ ){15}(\d+) /s.exec(text);
+  if (match === null) return undefined;
+  const [, pid, command = '', state = '', parent, group, session, startTime] = match;
+  return {
+    pid: Number(pid),
+    command,
+    state,
+    parent: Number(parent),
+    group: Number(group),
+    session: Number(session),
+    startTime: Number(startTime),
+  };
+}
