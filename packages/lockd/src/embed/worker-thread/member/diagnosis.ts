@@ -12,7 +12,7 @@ import {
   describeUnreachable,
   HOW_TO_CHOOSE,
 } from '../../discovery/discovery-result.ts';
-import { type Report, SHUTTING_DOWN } from '../../discovery/protocol.ts';
+import { type ClusterRecord, type Report, SHUTTING_DOWN } from '../../discovery/protocol.ts';
 import type { InstanceState } from './controller-policy.ts';
 import type { Outage } from './member.ts';
 
@@ -34,6 +34,8 @@ export interface Situation {
   /** Whether the leader has reached the instance, but not added it yet. */
   readonly isQueued?: boolean | undefined;
   readonly result: DiscoveryResult;
+  /** The last cluster that this instance, or else one of the others, has found. */
+  readonly lastFound?: ClusterRecord | undefined;
   /**
    * For how long queries to the other instances have found no cluster, excluding the time in which discovery failed.
    */
@@ -63,7 +65,7 @@ export interface Situation {
   readonly initCommand: string;
 }
 
-/** `advisesInit` is set if the reason recommends creating the first cluster with `lockd init`. */
+/** `advisesInit` is set if the reason recommends `lockd init` because no instance has a cluster. */
 type Diagnosis = Pick<Report, 'state' | 'reason'> & { readonly advisesInit?: true };
 
 /** Returns the state of an instance, and unless it is ready, the cause and the remedy. */
@@ -117,8 +119,11 @@ export function diagnose(situation: Situation): Diagnosis {
   }
 }
 
-function diagnoseNoCluster({ noClusterMs, listedMs, initCommand }: Situation): Diagnosis {
-  const reason = `no cluster exists yet. When all instances are running, create it once with: ${initCommand}`;
+function diagnoseNoCluster({ noClusterMs, listedMs, lastFound, initCommand }: Situation): Diagnosis {
+  const reason =
+    lastFound === undefined
+      ? `no cluster exists yet. When all instances are running, create it once with: ${initCommand}`
+      : `cluster ${lastFound.id} was found earlier, but no instance that responds has its data. Start its instances with their data directories. ${PARTITION_CHECK}. Only if that cluster is lost for good, run: ${initCommand} --replaces ${lastFound.id}`;
   if (listedMs >= UNINITIALIZED_AFTER_MS || noClusterMs >= UNLISTED_AFTER_MS)
     return { state: 'uninitialized', reason, advisesInit: true };
   if (listedMs > 0 || noClusterMs === 0) return { state: 'pending', reason, advisesInit: true };

@@ -73,6 +73,21 @@ describe('an instance that is called by an unlisted member with a leader', () =>
   });
 });
 
+test.each([
+  ['it', { cluster: OLD }, {}],
+  ['another instance', {}, { lastFound: OLD }],
+])('an empty instance does not advise a first cluster if %s has found one earlier', async (_, before, after) => {
+  const world = new World(report('a'), report('b', before));
+  const { controller } = await start(world);
+  await world.pass(2000);
+  world.reports.set(clientOf('b'), report('b', after));
+  await world.pass(10_000);
+  expect(controller.report()).toMatchObject({
+    state: 'uninitialized',
+    reason: expect.stringMatching(/^cluster old was found earlier.* Start its instances.* Only if .* --replaces old$/),
+  });
+});
+
 describe('an instance among 300 without a leader', () => {
   /** With `voters`, every instance knows the cluster and names them. Their addresses are silent. */
   function fleet(...voters: string[]): World {
