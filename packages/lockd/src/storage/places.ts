@@ -51,3 +51,8 @@ export function realPathOf(path: string): string {
     return path;
   }
 }
+
+/** Marks a directory that an operator has given up. Under another name, `adoptDirectory` may move it back. */
+export const RENAMED_SUFFIX = '.old';
+/** Follows all advice to rename a directory of an instance on several machines. */
+export const HOW_TO_RENAME: string = `by appending ${RENAMED_SUFFIX}`;

@@ -17,7 +17,7 @@ import {
 } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
 import { ConfigurationError } from '../../config/config.ts';
-import { accountHome, currentHome, lockdDirectoryIn } from '../../storage/places.ts';
+import { accountHome, currentHome, HOW_TO_RENAME, lockdDirectoryIn } from '../../storage/places.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import type { Peers } from '../discovery/peers.ts';
 import { containerMountOf } from './container.ts';
@@ -177,7 +177,7 @@ export function readRecord(dataDir: string, name: string): string | undefined {
   }
   if (text === '')
     throw new Error(
-      `${path} is empty: restore it, or stop all processes and rename the directory, whose records are then no longer used`,
+      `${path} is empty: restore it, or stop all processes and rename the directory ${HOW_TO_RENAME}. Its records are then no longer used`,
     );
   return text;
 }

@@ -164,7 +164,9 @@ describe('values that depend on all instances', () => {
     const world = new World(survivor('a'), survivor('b', { cluster: UNRELATED }));
     const { outcome } = await init(world, { replaces, force: true });
     expect(outcome).toMatchObject(failure('initialized', text));
-    expect((outcome as Error).message).toMatch(/^(?!.*delete).*rename its data directory.*#choose-between-two/);
+    expect((outcome as Error).message).toMatch(
+      /^(?!.*delete).*rename its data directory by appending \.old.*#choose-between-two/,
+    );
   });
 
   test('a plain lockd init does not recommend --replaces if any instance has a leader', async () => {

@@ -8,7 +8,7 @@ import { syncDirectory } from '@lockd/raft/system';
 import { UNLOCKED_MS } from '../../../cluster/timing.ts';
 import { loadChunk } from '../../../storage/installation.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
-import { CLUSTER_DATA_NAMES } from '../../../storage/places.ts';
+import { CLUSTER_DATA_NAMES, RENAMED_SUFFIX } from '../../../storage/places.ts';
 import { type Clock, pause } from '../../../support/clock.ts';
 import { directoryName } from '../directory.ts';
 import type { InstanceSettings } from '../options.ts';
@@ -77,6 +77,7 @@ async function candidatesFor({ peers, port, dataDir }: Settings): Promise<string
   const listed = peers.type === 'list' ? peers.addresses.map(({ host }) => directoryName(peers, port, host)) : [];
   // Skip names such as `DIR.old` or `DIR-old`: an operator has renamed that directory to get an empty one.
   const isMovedAway = (name: string): boolean => {
+    if (name.endsWith(RENAMED_SUFFIX)) return true;
     const host = name.slice(withoutHost.length + 1);
     if (own === withoutHost) return !isAddress(host);
     const extendsAddress = /^\d+(\.\d+){3}\D/.test(host);

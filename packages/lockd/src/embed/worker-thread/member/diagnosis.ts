@@ -1,6 +1,7 @@
 import type { JoinStatus } from '../../../cluster/autopilot-policy.ts';
 import { NO_QUORUM_AFTER_MS, UNINITIALIZED_AFTER_MS } from '../../../cluster/timing.ts';
 import { PARTITION_CHECK } from '../../../node/remedies.ts';
+import { HOW_TO_RENAME } from '../../../storage/places.ts';
 import type { Unreachable } from '../../discovery/control-connection.ts';
 import {
   CHOICE_GUIDE,
@@ -145,7 +146,9 @@ function describeLeaderless(
   const noLeader = `this instance reaches no leader of cluster ${cluster.id}`;
   if (rivals.length > 0) {
     const remedy =
-      dataDir === undefined ? 'restart this instance' : `stop this instance, and rename ${dataDir}. ${HOW_TO_CHOOSE}`;
+      dataDir === undefined
+        ? 'restart this instance'
+        : `stop this instance, and rename ${dataDir} ${HOW_TO_RENAME}. ${HOW_TO_CHOOSE}`;
     return `${noLeader}, to which it belongs. If that cluster runs nowhere else, join cluster ${rivals.join(' or ')} instead: ${remedy}`;
   }
   if (outage?.cause === 'restored')
@@ -177,7 +180,7 @@ function describeChoices(choices: readonly ClusterChoice[], initCommand: string)
     const first =
       at === 0
         ? ''
-        : `stop the application at ${later.join(' and ')}, move its data directory away, start it again, and `;
+        : `stop the application at ${later.join(' and ')}, rename its data directory ${HOW_TO_RENAME}, start it again, and `;
     return `To keep those of ${id}, ${first}run: ${initCommand} --replaces ${id}`;
   });
   return [`Only one cluster's records can be kept (see ${CHOICE_GUIDE})`, ...steps].join('. ');

@@ -23,6 +23,7 @@ test.each([
   ['old', 'cluster.json', true],
   ['old', 'member.next', true],
   ['vm.old', 'member', false],
+  ['earlier.old', 'member', false],
 ])('the host vm takes over the directory of %s that has only %s: %s', async (host, entry, isAdopted) => {
   expect(await leftBy([host], entry).adopts()).toBe(isAdopted);
 });
