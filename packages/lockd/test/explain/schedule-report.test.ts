@@ -154,3 +154,10 @@ test.each<[string, Partial<HolderInfo> | undefined, string[], string | undefined
   const report = reportOf([keys.started(0), keys.exists(0, { each: EACH }), ...later], holder && 0, holder);
   expect(explainSchedule('job', report, at(5), String).find((text) => text.startsWith('Step'))).toBe(expected);
 });
+
+test('the counts of a failed runNow() are not taken for those of the run before it', () => {
+  const report = reportOf([...keys.run(0), keys.exists(1, { each: { ...EACH, state: 'ended', isUnrecorded: true } })]);
+  expect(explainSchedule('job', report, at(5), String)).toContain(
+    'Step send: 3 of 9 done, 1 failed, in a later runNow() that failed.',
+  );
+});

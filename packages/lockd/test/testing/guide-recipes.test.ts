@@ -284,30 +284,27 @@ describe.each(['Europe/London', 'Europe/Berlin', 'Asia/Kolkata', 'Australia/Sydn
       }
     });
 
-    test.each([
-      ['0 0 1 * *', 'charge-v2'],
-      ['0 22 L * *', 'charge-v2'],
-      ['0 0 1,2,15,L * *', 'charge'],
-      ['0 22 1,2,15,L * *', 'charge'],
-    ])(
+    test.each(['0 0 1 * *', '0 22 L * *', '0 0 1,2,9,L * *', '0 22 1,2,8,L * *'])(
       'bills once a month at "%s", through the switch that the changelog describes',
       { tags: 'thorough' },
-      async (pattern, newStep) => {
+      async (pattern) => {
         await using cluster = await testCluster({ startDate: '2027-01-10T00:00:00Z' });
         const locks = await cluster.connect();
         const charges = [0, 0, 0, 0];
-        for (const month of charges.keys()) {
-          const [step, keyOf] = month < 2 ? ['charge', oldMonthOf] : [newStep, monthOf];
-          const job = locks.schedule('billing', pattern, { timeZone }, ({ each, scheduledAt }) =>
-            each(step, [1], { id: String, key: keyOf(scheduledAt), keep: '62d' }, () => (charges[month] as number)++),
-          );
+        let [step, keyOf] = ['charge', oldMonthOf];
+        const job = locks.schedule('billing', pattern, { timeZone }, ({ each, scheduledAt }) =>
+          each(step, [1], { id: String, key: keyOf(scheduledAt), keep: '62d' }, () => (charges[month] as number)++),
+        );
+        let month = 0;
+        for (; month < charges.length; month++) {
+          if (month === 2)
+            [step, keyOf] = [monthOf(cluster.date) === keyOf(cluster.date) ? step : 'charge-v2', monthOf];
           while (Number(job.next) < Date.UTC(2027, month + 1, 10)) {
             await cluster.setDate(job.next as Date);
             await cluster.advance('2s');
           }
-          await job.stop();
         }
-        // A daily job also bills the month in which it is first deployed.
+        // A frequent job also bills the month in which it is first deployed.
         expect(charges.slice(1)).toEqual([1, 1, 1]);
       },
     );

@@ -39,6 +39,7 @@ export async function start(body: (tick: Tick, instance: Instance) => unknown, s
   return {
     ...scene,
     locks,
+    job,
     sent,
     startSecond: () => startInstance(false),
     runNow: () => cluster.advanceUntil(job.runNow()),

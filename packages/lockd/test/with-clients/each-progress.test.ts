@@ -107,13 +107,18 @@ describe('the counts', () => {
 
   test('are all that a failed runNow() changes', async () => {
     const items = range(3);
-    const { a, runNow, notes } = await start(charge(items, 1));
+    const { a, batch, runNow, notes } = await start(charge(items, 1));
     const [before] = await a.listSchedules();
     items.push(3);
     await expect(runNow()).rejects.toThrow('1 error');
     const latestRun = { ...before?.latestRun, startedAt: expect.any(Number) };
-    expect(await a.listSchedules()).toEqual([{ ...before, latestRun, batch: { ...before?.batch, done: 3, total: 4 } }]);
+    expect(await a.listSchedules()).toEqual([
+      { ...before, latestRun, batch: { ...before?.batch, done: 3, total: 4, isOfFailedRunNow: true } },
+    ]);
     expect(await notes()).toHaveLength(1);
+    items.length = 1;
+    await runNow();
+    expect(await batch()).toEqual({ ...before?.batch, done: 1, failed: 0, total: 1 });
   });
 });
 
@@ -146,6 +151,14 @@ describe('refused counts', () => {
     refuseNotes('UTC",1]');
     await cluster.advance('8s');
     expect(await notes()).toHaveLength(2);
+  });
+
+  test('of a failed runNow() do not delay a close() that follows', async () => {
+    const { cluster, job, deploy } = await start(charge([1], 1));
+    refuseNotes();
+    job.runNow().catch(ignore);
+    await cluster.advance(10);
+    expect(await deploy()).toBe(0);
   });
 
   test('do not delay close()', async () => {

@@ -13,7 +13,7 @@ export function openList(list: List): ListIterator | undefined {
   if (used.has(iterator)) return undefined;
   used.add(iterator);
   // A cursor or a stream has its own position, from which each new iterator continues.
-  if (['next', 'pipe', 'getReader'].some((method) => hasMethod(list, method))) used.add(list);
+  if (hasMethod(list, 'next') || hasMethod(list, 'getReader') || isNodeStream(list)) used.add(list);
   return iterator;
 }
 
@@ -21,7 +21,12 @@ export function openList(list: List): ListIterator | undefined {
 export async function closeList(list: List, iterator: ListIterator): Promise<void> {
   await iterator.return?.();
   // The iterator of a Node.js stream destroys it only if it has been started.
-  if (hasMethod(list, 'read') && hasMethod(list, 'pipe') && hasMethod(list, 'destroy')) list.destroy();
+  if (isNodeStream(list) && hasMethod(list, 'destroy')) list.destroy();
+}
+
+/** Reusable lists can have one of these methods: a Mongoose query has `read`, and a collection of Effect has `pipe`. */
+function isNodeStream(list: List): boolean {
+  return hasMethod(list, 'read') && hasMethod(list, 'pipe');
 }
 
 function hasMethod<Name extends string>(owner: object, name: Name): owner is Record<Name, () => unknown> {
