@@ -156,6 +156,12 @@ describe('jobs and drains', () => {
   );
 });
 
+test('a deadlock is real if one of its waits is that of forgetSchedule', async () => {
+  const schedule = { call: 'schedule', name: 'a', workMs: 0, forMs: 2500, body: [withLock('c', 0)] };
+  const forget = withLock('c', 0, {}, { call: 'sleep', ms: 1500 }, { call: 'forgetSchedule', name: 'a' });
+  await expect(runProgram(program(0, [0, schedule], [0, forget]))).resolves.toBeUndefined();
+});
+
 test('a deadlock is real if one of its waits is that of a leader that has become a candidate again', async () => {
   const elect = { call: 'elect', name: 'b', workMs: 100 };
   const thief = withLock('b', 0, { steal: true }, withLock('a', 0));

@@ -8,7 +8,7 @@ import { Violation } from '../../world/violation.ts';
 import * as OPTIONS from './options.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
-import { asJob, asTick, underLock } from './requests.ts';
+import { asJob, asScheduleChange, asTick, underLock } from './requests.ts';
 import { EACH_ARGS, runEach } from './run-each.ts';
 import { clusterName, type Grant, jobOf, releaseTimeoutMsOf, type Scope, THROWN, withSignal } from './scope.ts';
 
@@ -712,14 +712,19 @@ const OTHERS = {
     weight: 0.5,
     args: LOCK,
     options: OPTIONS.FORGET,
-    run: (scope, { name, options = {} }) => scope.actor.client.forgetSchedule(name, withSignal(scope, options)),
+    run: (scope, { name, options = {} }) =>
+      asScheduleChange(scope, name, scope.actor.client.forgetSchedule(name, withSignal(scope, options))),
   }),
   pauseSchedule: call({
     weight: 0.5,
     args: { ...LOCK, for: [1000, 3000] },
     options: OPTIONS.PAUSE,
     run: (scope, { name, for: ms, options = {} }) =>
-      scope.actor.client.pauseSchedule(name, { ...withSignal(scope, options), for: ms }).catch((error: unknown) => {
+      asScheduleChange(
+        scope,
+        name,
+        scope.actor.client.pauseSchedule(name, { ...withSignal(scope, options), for: ms }),
+      ).catch((error: unknown) => {
         if (!String(error).includes('there is no schedule')) throw error;
       }),
   }),
@@ -729,7 +734,7 @@ const OTHERS = {
     options: OPTIONS.PAUSE,
     run(scope, { name, options = {} }) {
       scope.stage.witness.unreserving?.(clusterName(scope.actor, name));
-      return scope.actor.client.resumeSchedule(name, withSignal(scope, options));
+      return asScheduleChange(scope, name, scope.actor.client.resumeSchedule(name, withSignal(scope, options)));
     },
   }),
   listSchedules: call({

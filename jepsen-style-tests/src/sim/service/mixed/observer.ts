@@ -2,7 +2,16 @@ import { type HolderInfo, LockdError, LockLost, type NameInfo } from '@lockd/cli
 import { Violation } from '../../world/violation.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
-import { type Actor, type Grant, type JobRun, jobOf, type Request, releaseTimeoutMsOf, type Witness } from './scope.ts';
+import {
+  type Actor,
+  type Grant,
+  type JobRun,
+  jobOf,
+  type Request,
+  releaseTimeoutMsOf,
+  type Wait,
+  type Witness,
+} from './scope.ts';
 
 /** Tolerance for comparing times, because clocks count whole milliseconds. */
 const ROUNDING_MS = 2;
@@ -51,6 +60,8 @@ export class Observer implements Witness {
    * failed on the client, because the cluster may still apply that steal.
    */
   readonly #requests = new Map<Request, number>();
+  /** The same for calls that take a schedule's lock. Their grants are not seen, but they can close a cycle. */
+  readonly #scheduleChanges = new Map<Wait, number>();
   readonly #waiting = new Set<Request>();
   readonly #seen = new Map<Grant, Seen>();
   readonly #runs = new Map<JobRun, { recordedMs?: number }>();
@@ -98,8 +109,14 @@ export class Observer implements Witness {
   }
 
   /** Returns the requests that were pending at or after this time. */
-  pendingSince(ms: number): Request[] {
-    return [...this.#requests].flatMap(([request, answeredMs]) => (answeredMs >= ms ? [request] : []));
+  pendingSince(ms: number): Wait[] {
+    return [...this.#requests, ...this.#scheduleChanges].flatMap(([wait, answeredMs]) =>
+      answeredMs >= ms ? [wait] : [],
+    );
+  }
+
+  changingSchedule(wait: Wait, isPending: boolean): void {
+    this.#scheduleChanges.set(wait, isPending ? Number.POSITIVE_INFINITY : this.#parts.nowMs());
   }
 
   asked(request: Request): void {
@@ -577,14 +594,12 @@ export class Observer implements Witness {
    * is necessary for a deadlock, but not sufficient: it ignores lock modes and semaphore limits.
    */
   #isInCycle(refused: Request): boolean {
-    const heldBy = ({ enclosing }: Request): string[] =>
+    const heldBy = ({ enclosing }: Wait): string[] =>
       enclosing.flatMap((grant) => {
         const seen = this.#seen.get(grant) as Seen;
         return (seen.root ?? seen).grant.request.names;
       });
-    const waits = [...this.#requests].flatMap(([request, answeredMs]) =>
-      this.isDisturbed || answeredMs >= refused.askedMs ? [request] : [],
-    );
+    const waits = this.pendingSince(this.isDisturbed ? 0 : refused.askedMs);
     const reached = new Set(refused.names);
     for (const name of reached)
       for (const wait of waits)

@@ -288,3 +288,14 @@ function longestWaitMs({ actor }: Scope, { wait, steal, signal }: RequestOptions
   const waitMs = wait === 0 ? (actor.options.requestTimeout ?? DEFAULT_REQUEST_TIMEOUT_MS) : (wait ?? usualMs);
   return Math.min(waitMs, signal ?? Number.POSITIVE_INFINITY);
 }
+
+/** Reports a call that may wait for the lock of the schedule `name`. */
+export function asScheduleChange(
+  { stage, actor, grants }: Scope,
+  name: string,
+  call: Promise<unknown>,
+): Promise<unknown> {
+  const wait = { names: [clusterName(actor, name)], options: {}, limit: undefined, enclosing: grants };
+  stage.witness.changingSchedule?.(wait, true);
+  return call.finally(() => stage.witness.changingSchedule?.(wait, false));
+}

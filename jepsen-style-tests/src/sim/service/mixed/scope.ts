@@ -37,6 +37,9 @@ export interface Request {
   readonly dueMs: number;
 }
 
+/** What the checks of deadlocks need of a request. */
+export type Wait = Pick<Request, 'names' | 'options' | 'limit' | 'enclosing'>;
+
 /** A granted lock, under which a generated program runs nested steps. */
 export interface Grant {
   readonly request: Request;
@@ -80,6 +83,8 @@ export interface Witness {
   left(grant: Grant): void;
   /** Called when a leader that has lost its term becomes a candidate again, and when its call settles. */
   campaigning?(request: Request, isCandidate: boolean): void;
+  /** Called before and after a call for which the SDK takes a schedule's lock, such as `forgetSchedule`. */
+  changingSchedule?(wait: Wait, isPending: boolean): void;
   /** Called when the program reads the lock's abort signal. */
   following?(grant: Grant, signal: AbortSignal): void;
   closing?(actor: Actor, drainMs: number, isForced: boolean): void;

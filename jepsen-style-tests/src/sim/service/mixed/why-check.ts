@@ -3,7 +3,7 @@ import type { LockClient } from '@lockd/client';
 import { chainFrom, explain } from 'lockd/simulator';
 import { Violation } from '../../world/violation.ts';
 import type { Observer } from './observer.ts';
-import type { Request } from './scope.ts';
+import type { Wait } from './scope.ts';
 
 /** Throws a `Violation` if the explanation of a contended lock follows an uncertain wait, or invents a deadlock. */
 export async function checkWhy(auditor: LockClient, witness: Observer, nowMs: number): Promise<void> {
@@ -31,7 +31,7 @@ export async function checkWhy(auditor: LockClient, witness: Observer, nowMs: nu
  * Whether the waiting requests form a deadlock. Repeatedly removes those that no other one blocks; any that remain form
  * a cycle.
  */
-function hasCycle(waits: readonly Request[]): boolean {
+function hasCycle(waits: readonly Wait[]): boolean {
   const blocked = waits.filter((wait) => waits.some((other) => blocks(other, wait)));
   return blocked.length === waits.length ? waits.length > 0 : hasCycle(blocked);
 }
@@ -40,7 +40,7 @@ function hasCycle(waits: readonly Request[]): boolean {
  * Whether the lock request `wait` must wait for the first request. That is so if the first was made inside the callback
  * of a lock that `wait` needs, and the SDK can tell that this callback awaits it.
  */
-function blocks({ options, enclosing }: Request, wait: Request): boolean {
+function blocks({ options, enclosing }: Wait, wait: Wait): boolean {
   if (options.background === true && options.reentrant === undefined) return false;
   // The SDK does not know which code holds a lock from `acquire()`, unless that code re-enters the lock with
   // `withLock()`.
