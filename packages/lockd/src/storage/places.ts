@@ -55,4 +55,4 @@ export function realPathOf(path: string): string {
 /** Marks a directory that an operator has given up. Under another name, `adoptDirectory` may move it back. */
 export const RENAMED_SUFFIX = '.old';
 /** Follows all advice to rename a directory of an instance on several machines. */
-export const HOW_TO_RENAME: string = `by appending ${RENAMED_SUFFIX}`;
+export const HOW_TO_RENAME: string = `by appending ${RENAMED_SUFFIX} (or .2${RENAMED_SUFFIX} if that name is taken)`;

@@ -2,6 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 
+/** At the limit of file descriptors, a living process would be taken for one that has exited. */
+const MAX_OPEN_FILES = 16;
+
 export interface ProcessStat {
   readonly pid: number;
   readonly command: string;
@@ -16,9 +19,13 @@ export interface ProcessStat {
 
 export async function processesOfProc(): Promise<readonly ProcessStat[]> {
   const pids = (await readdir('/proc').catch(() => [])).filter((name) => /^\d+$/.test(name));
-  // A read fails if the process has exited in the meantime.
-  const texts = await Promise.all(pids.map((pid) => readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '')));
-  return texts.flatMap((text) => parseStat(text) ?? []);
+  const processes: ProcessStat[] = [];
+  while (pids.length > 0) {
+    // A read fails if the process has exited in the meantime.
+    const reads = pids.splice(0, MAX_OPEN_FILES).map((pid) => readFile(`/proc/${pid}/stat`, 'utf8').catch(() => ''));
+    processes.push(...(await Promise.all(reads)).flatMap((text) => parseStat(text) ?? []));
+  }
+  return processes;
 }
 
 /** Returns undefined if /proc does not list the process. */

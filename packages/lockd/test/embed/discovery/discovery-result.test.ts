@@ -176,7 +176,7 @@ describe('the state of an instance without a leader', () => {
       probeOf('x y*'),
       { dataDir: '/data' },
       'no-quorum',
-      /join cluster y .* rename \/data by appending \.old\. .*#choose-between-two-clusters$/,
+      /join cluster y .* rename \/data by appending \.old \(or \.2\.old if that name is taken\)\. .*#choose-between-two-clusters$/,
     ],
   ])(
     'an embedded instance without a leader reports a state and a reason that match what peer discovery found (case: %s)',

@@ -124,7 +124,7 @@ function diagnoseNoCluster({ noClusterMs, listedMs, lastFound, initCommand }: Si
   const reason =
     lastFound === undefined
       ? `no cluster exists yet. When all instances are running, create it once with: ${initCommand}`
-      : `cluster ${lastFound.id} was found earlier, but no instance that responds has its data. Start its instances with their data directories. ${PARTITION_CHECK}. Only if that cluster is lost for good, run: ${initCommand} --replaces ${lastFound.id}`;
+      : `cluster ${lastFound.id} was found earlier, but no instance that responds has its data. Start its instances with their data directories. ${PARTITION_CHECK}. Only if that cluster is lost for good, restore a backup with --from, or for an empty cluster run: ${initCommand} --replaces ${lastFound.id}`;
   if (listedMs >= UNINITIALIZED_AFTER_MS || noClusterMs >= UNLISTED_AFTER_MS)
     return { state: 'uninitialized', reason, advisesInit: true };
   if (listedMs > 0 || noClusterMs === 0) return { state: 'pending', reason, advisesInit: true };
