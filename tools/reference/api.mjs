@@ -60,11 +60,12 @@ function showEachUnderTick({ children }) {
 
 /**
  * Returns the page and the heading of each declaration. Anchors ignore case and dots, so a type gets a suffix if it
- * would share one with a function or a member, as `SqlFence` would with `sqlFence`.
+ * would share one with a value or a member, as `SqlFence` would with `sqlFence`.
  */
 function placesIn({ page, children }) {
+  const isValue = ({ kind }) => kind === FunctionKind || kind === Variable;
   const others = children.flatMap((child) =>
-    child.kind === FunctionKind
+    isValue(child)
       ? child.name
       : membersOf(child)
           .filter((member) => hasHeading(child, member))
@@ -72,7 +73,7 @@ function placesIn({ page, children }) {
   );
   const taken = new Set(others.map(anchorOf));
   return children.map((child) => {
-    const isAmbiguous = child.kind !== FunctionKind && taken.has(anchorOf(child.name));
+    const isAmbiguous = !isValue(child) && taken.has(anchorOf(child.name));
     return [child, { page, heading: isAmbiguous ? `${child.name} (type)` : child.name }];
   });
 }
@@ -166,7 +167,9 @@ const inlineOptionsOf = ({ signatures = [] }) =>
 
 const membersOf = (declaration) =>
   [...(declaration.children ?? []), ...inlineMembersOf(declaration)].filter(
-    ({ kind, flags }) => kind !== Constructor && !flags.isStatic,
+    // Static members are lockd's own, unless they have an example.
+    ({ kind, flags, signatures }) =>
+      kind !== Constructor && (!flags.isStatic || signatures?.[0].comment?.getTag('@example')),
   );
 
 /** Options, and the members of objects, have headings. The fields of plain data are items of a list. */
