@@ -68,6 +68,16 @@ test("the worker's file is a literal with the ID of the build, which an applicat
   expect(starts).toEqual([expect.stringMatching(/\(newURL\("\.\/server-worker-\w+\.js",import\.meta\.url\)$/)]);
 });
 
+test('the frameworks are optional peers of any version, and only lockd/nestjs imports one', () => {
+  const read = (...args) =>
+    execFileSync('tar', ['-xzOf', lockdArchive, ...args], { encoding: 'utf8', maxBuffer: Infinity });
+  const { peerDependencies, peerDependenciesMeta } = JSON.parse(read('package/package.json'));
+  for (const [name, range] of Object.entries(peerDependencies))
+    expect([range, peerDependenciesMeta[name]]).toEqual(['*', { optional: true }]);
+  const code = read('--exclude=nestjs.*', 'package/dist/esm', 'package/dist/cjs');
+  expect(code.match(/(?:from|import|require)[\s(]*"(?:@nestjs|fastify)[^"]*"/g)).toBeNull();
+});
+
 describe.each(archiveNames)('%s', (file) => {
   const archive = join(archives, file);
   const content = execFileSync('tar', ['-tzf', archive], { encoding: 'utf8' }).split('\n');
