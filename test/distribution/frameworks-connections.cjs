@@ -2,12 +2,13 @@
 const events = require('node:events');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { BullModule, getQueueToken, Processor, WorkerHost } = require('@nestjs/bullmq');
-const { Global, Inject, Module } = require('@nestjs/common');
+const { Inject, Module } = require('@nestjs/common');
 const { HttpAdapterHost } = require('@nestjs/core');
 const { getDataSourceToken, TypeOrmModule } = require('@nestjs/typeorm');
+const { Locks } = require('lockd/nestjs');
 const { Pool } = require('pg');
 
-const { isGlobal, isFirst, isNested, database, redis } = JSON.parse(process.env.ARRANGEMENT);
+const { isFirst, isNested, database, redis } = JSON.parse(process.env.ARRANGEMENT);
 
 async function report(event, action) {
   const outcome = await Promise.resolve()
@@ -32,7 +33,7 @@ function classWith(decorator) {
 }
 
 /** Returns the `imports` and `providers` of AppModule. `workerHooks` has the method that the guide gives to processors. */
-exports.arrange = ({ LocksModule, LOCKS }, workerHooks) => {
+exports.arrange = (lockdModule, ReportsService, workerHooks) => {
   class MailProcessor extends WorkerHost {
     constructor(locks) {
       super();
@@ -48,13 +49,13 @@ exports.arrange = ({ LocksModule, LOCKS }, workerHooks) => {
   }
   Object.assign(MailProcessor.prototype, workerHooks);
   Processor('mail')(MailProcessor);
-  Inject(LOCKS)(MailProcessor, undefined, 0);
+  Inject(Locks)(MailProcessor, undefined, 0);
 
   const pool = new Pool({ host: database, user: 'postgres' });
   const ownPool = { provide: 'pool', useValue: { onApplicationShutdown: () => pool.end() } };
   const work = {
     provide: 'work',
-    inject: [LOCKS, getDataSourceToken(), getQueueToken('mail'), HttpAdapterHost],
+    inject: [Locks, getDataSourceToken(), getQueueToken('mail'), HttpAdapterHost],
     useFactory(locks, dataSource, queue, { httpAdapter }) {
       // So does this request.
       httpAdapter.post('/late', async (_, response) => {
@@ -82,14 +83,17 @@ exports.arrange = ({ LocksModule, LOCKS }, workerHooks) => {
     },
   };
 
-  if (isGlobal) Global()(LocksModule);
-  const withLocks = (others) => (isFirst ? [LocksModule, ...others] : [...others, LocksModule]);
+  const withLocks = (others) => (isFirst ? [lockdModule, ...others] : [...others, lockdModule]);
   const connections = [
     TypeOrmModule.forRoot({ type: 'postgres', host: database, username: 'postgres' }),
     BullModule.forRoot({ connection: { host: '127.0.0.1', port: redis }, prefix: `process-${process.pid}` }),
   ];
   const queue = BullModule.registerQueue({ name: 'mail' });
-  if (!isNested) return { imports: withLocks([...connections, queue]), providers: [ownPool, MailProcessor, work] };
+  if (!isNested)
+    return { imports: withLocks([...connections, queue]), providers: [ReportsService, ownPool, MailProcessor, work] };
   const feature = classWith(Module({ imports: withLocks([queue]), providers: [MailProcessor, work] }));
-  return { imports: withLocks([classWith(Module({ imports: connections })), feature]), providers: [ownPool] };
+  return {
+    imports: withLocks([classWith(Module({ imports: connections })), feature]),
+    providers: [ReportsService, ownPool],
+  };
 };

@@ -194,13 +194,14 @@ function addConnections(dist: string): void {
   cpSync(join(import.meta.dirname, 'frameworks-connections.cjs'), join(dist, 'connections.cjs'));
   const spans = codeSpansOf(pages.get('docs/guides/nestjs.md') ?? '');
   const workerHook = spans.find((span) => span.includes('this.worker.close()')) ?? '';
-  const main = readFileSync(join(dist, 'main.js'), 'utf8')
-    .replace('imports: [LocksModule]', 'imports: arranged.imports')
-    .replace('providers: [ReportsService]', 'providers: [ReportsService, ...arranged.providers]');
+  const path = join(dist, 'app.module.js');
+  const text = readFileSync(path, 'utf8')
+    .replace(/imports: \[([^\]]*)\]/, '...arrange($1)')
+    .replace('providers: [ReportsService],', '');
   const head = `import { setTimeout as sleep } from 'node:timers/promises';
-    import { arrange } from './connections.cjs';
-    const arranged = arrange(await import('./locks.module.js'), { ${workerHook} });`;
-  writeFileSync(join(dist, 'main.js'), `${head}\n${main}`);
+    import connections from './connections.cjs';
+    const arrange = (module) => connections.arrange(module, ReportsService, { ${workerHook} });`;
+  writeFileSync(path, `${head}\n${text}`);
 }
 
 describe('Next.js', { timeout: BUILD_MS }, () => {
@@ -245,8 +246,14 @@ describe('NestJS', { timeout: BUILD_MS }, () => {
     expect(await deployDuringJob(project)).toBe('SIGTERM');
   });
 
+  test('the unit test of the NestJS example passes without a warning', async () => {
+    const output = await execute('npm', ['test'], { cwd: project, env: ENVIRONMENT });
+    expect(output.stdout).toContain('pass 1');
+    expect(output.stderr).not.toContain('Warning');
+  });
+
   test('a NestJS restart in watch mode does not leak a lockd session', async () => {
-    expect(await sessionsAfterEdit(project, 'dev', 'dist/locks.module.js', 'dist/orders.controller.js')).toBe(1);
+    expect(await sessionsAfterEdit(project, 'dev', 'dist/app.module.js', 'dist/orders.controller.js')).toBe(1);
   });
 });
 
@@ -274,11 +281,9 @@ describe.skipIf(isSkipped)('NestJS with TypeORM and BullMQ (needs PostgreSQL and
   }, BUILD_MS);
   afterAll(() => Promise.all([database?.stop(), redis?.stop()]));
 
-  const arrangements = [false, true].flatMap((isGlobal) =>
-    [false, true].flatMap((isFirst) => [false, true].map((isNested) => ({ isGlobal, isFirst, isNested }))),
-  );
+  const arrangements = [false, true].flatMap((isFirst) => [false, true].map((isNested) => ({ isFirst, isNested })));
   test.each(arrangements)(
-    'with LocksModule arranged as %j, a message, a request and a running item all finish during the shutdown',
+    'with LockdModule arranged as %j, a message, a request and a running item all finish during the shutdown',
     async (arrangement) => {
       const application = new Application(project, 'start', await neighbouringPorts(3), {
         LOCKD_PEERS: 'this-machine',

@@ -1,4 +1,4 @@
-// What a reader adds to the guide's fastify.ts: plugins with `onClose` hooks, and work that lasts into the shutdown.
+// What a reader adds to the guide's app.ts: plugins with `onClose` hooks, and work that lasts into the shutdown.
 const events = require('node:events');
 const { setTimeout: sleep } = require('node:timers/promises');
 
@@ -9,7 +9,8 @@ exports.registerPlugins = async (app) => {
   await app.register(async (nested) => nested.addHook('onClose', async () => report('plugin-closed')));
 };
 
-exports.addWork = (app, { locks, credit }) => {
+exports.addWork = (app, { credit }) => {
+  const { locks } = app;
   // This request takes its lock after the shutdown has begun.
   async function late(id) {
     report('request-open');

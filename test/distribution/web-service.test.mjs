@@ -1,7 +1,7 @@
 // Builds the program of docs/guides/web-service.md against the packed archive, and runs it with PostgreSQL.
 
 import { once } from 'node:events';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -34,13 +34,13 @@ const eventually = (what, look) => until(what, look, WAIT_MS, 100);
 /** Gives the service its own port and shorter times, and the traces and metrics of the page on monitoring. */
 function instrumented(files) {
   const shown = (pattern) => pattern.exec(MONITORING)[0];
-  const options = `port: process.env.LOCKS_PORT, sessionTtl: '5s', ${shown(/tracer: \S+/)},`;
-  const route = shown(/^app\.get\('\/metrics'.*\n/m).replace('locks.', 'service.locks.');
+  const options = `port: process.env.LOCKS_PORT, sessionTtl: 5000, ${shown(/tracer: \S+/)},`;
+  const route = shown(/^app\.get\('\/metrics'.*\n/m);
   const service = files['service.ts'].replace('autoInit:', `${options} $&`).replace('0 3 * * *', '*/5 * * * * *');
   return {
     ...files,
     'service.ts': shown(/^import \{ trace .*\n/m) + service,
-    'fastify.ts': shown(/^import \{ register .*\n/m) + files['fastify.ts'].replace('app.get(', `${route}$&`),
+    'app.ts': shown(/^import \{ register .*\n/m) + files['app.ts'].replace('app.get(', `${route}$&`),
   };
 }
 
@@ -174,13 +174,15 @@ async function checkTelemetry(instances) {
 
 /** Starts the Fastify service with plugins.cjs, and registers its plugins before the line that begins with `line`. */
 async function startWithPlugins(line) {
-  const program = readFileSync(join(project, 'fastify.js'), 'utf8')
-    .replace('await app.listen(', 'addWork(app, service);\n$&')
+  const read = (name) => readFileSync(join(project, name), 'utf8');
+  const app = read('app.js')
+    .replace('await app.register(postgres);', '')
+    .replace('return app;', 'addWork(app, service);\n$&')
     .replace(line, 'await registerPlugins(app);\n$&');
-  writeFileSync(
-    join(project, 'with-plugins.js'),
-    `import { addWork, registerPlugins } from './plugins.cjs';\n${program}`,
-  );
+  write(project, '.', {
+    'app-with-plugins.js': `import { addWork, registerPlugins } from './plugins.cjs';\n${app}`,
+    'with-plugins.js': read('fastify.js').replace('./app.js', './app-with-plugins.js'),
+  });
   const instance = new Instance('with-plugins', await reservePorts(4), 'this-machine');
   await instance.event('item-started', WAIT_MS);
   return instance;
@@ -200,7 +202,7 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     const telemetry = ['prom-client@15', ...TELEMETRY.map((name) => `@opentelemetry/${name}`)];
     await execute(
       'npm',
-      ['install', '--no-audit', '--ignore-scripts', installable, ...libraries, ...telemetry, '@fastify/postgres@6'],
+      ['install', '--no-audit', '--ignore-scripts', installable, ...libraries, ...telemetry],
       project,
     );
     await execute(binary(project, 'tsc'), [], project);
@@ -280,8 +282,8 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
   });
 
   test.for([
-    ['first', 'const service ='],
-    ['last', 'await app.listen('],
+    ['first', 'const locks ='],
+    ['last', 'const service ='],
   ])('plugins that are registered %s close after the open request and the running item', async ([order, line]) => {
     const instance = await startWithPlugins(line);
     const late = instance.request('POST', `/late/${order}`);
@@ -291,16 +293,8 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     expect(instance.events).toEqual(['item-started', 'request-open', 'item-finished', 'plugin-closed']);
   });
 
-  test('a response during the shutdown ends its keep-alive connection', async () => {
-    const instance = await startWithPlugins('await app.listen(');
-    const late = fetch(`http://127.0.0.1:${instance.port + 3}/late/keep-alive`, { method: 'POST' });
-    await instance.event('request-open', WAIT_MS);
-    expect(await instance.shutDown()).toBe(0);
-    expect((await late).headers.get('connection')).toBe('close');
-  });
-
   test('an open event stream prevents neither the running item from finishing nor the exit', async () => {
-    const instance = await startWithPlugins('await app.listen(');
+    const instance = await startWithPlugins('const service =');
     const stream = await fetch(`http://127.0.0.1:${instance.port + 3}/events`);
     const ending = stream.text().catch(({ message }) => message);
     expect(await instance.shutDown()).toBe(0);

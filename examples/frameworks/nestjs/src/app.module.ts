@@ -1,9 +1,10 @@
-import { Inject, Injectable, Module, type OnApplicationShutdown, type OnModuleDestroy } from '@nestjs/common';
-import { type EmbeddedClient, embed } from 'lockd';
+import { Module } from '@nestjs/common';
+import { embed } from 'lockd';
+import { LockdModule } from 'lockd/nestjs';
+import { OrdersController } from './orders.controller.js';
+import { ReportsService } from './reports.service.js';
 
-export const LOCKS = Symbol('locks');
-
-async function openLocks(): Promise<EmbeddedClient> {
+async function openLocks() {
   const locks = await embed({
     peers: process.env.LOCKD_PEERS,
     secret: process.env.LOCKD_SECRET,
@@ -16,18 +17,11 @@ async function openLocks(): Promise<EmbeddedClient> {
   return locks;
 }
 
-@Injectable()
-export class LocksShutdown implements OnModuleDestroy, OnApplicationShutdown {
-  constructor(@Inject(LOCKS) private readonly locks: EmbeddedClient) {}
-
-  onModuleDestroy(): void {
-    void this.locks.cluster.leave();
-  }
-
-  async onApplicationShutdown(): Promise<void> {
-    await this.locks.close({ drain: Number(process.env.DRAIN_MS ?? 3000), handover: '8s' });
-  }
-}
-
-@Module({ providers: [{ provide: LOCKS, useFactory: openLocks }, LocksShutdown], exports: [LOCKS] })
-export class LocksModule {}
+@Module({
+  imports: [
+    LockdModule.forRootAsync({ useFactory: openLocks, drain: Number(process.env.DRAIN_MS ?? 3000), handover: '8s' }),
+  ],
+  controllers: [OrdersController],
+  providers: [ReportsService],
+})
+export class AppModule {}

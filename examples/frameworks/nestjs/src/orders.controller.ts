@@ -1,11 +1,10 @@
-import { Controller, Inject, Post } from '@nestjs/common';
-import type { EmbeddedClient } from 'lockd';
-import { LOCKS } from './locks.module.js';
+import { Controller, Post } from '@nestjs/common';
+import { Locks } from 'lockd/nestjs';
 import { work } from './work.js';
 
 @Controller('orders')
 export class OrdersController {
-  constructor(@Inject(LOCKS) private readonly locks: EmbeddedClient) {}
+  constructor(private readonly locks: Locks) {}
 
   @Post()
   order(): Promise<{ token: number }> {

@@ -1,6 +1,6 @@
-import { Inject, Injectable, Logger, type OnApplicationBootstrap, type OnModuleDestroy } from '@nestjs/common';
-import type { LockClient, ScheduledJob } from 'lockd/client';
-import { LOCKS } from './locks.module.js';
+import { Injectable, Logger, type OnApplicationBootstrap, type OnModuleDestroy } from '@nestjs/common';
+import type { ScheduledJob } from 'lockd/client';
+import { Locks } from 'lockd/nestjs';
 import { work } from './work.js';
 
 @Injectable()
@@ -8,7 +8,7 @@ export class ReportsService implements OnApplicationBootstrap, OnModuleDestroy {
   private readonly logger = new Logger(ReportsService.name);
   private job?: ScheduledJob;
 
-  constructor(@Inject(LOCKS) private readonly locks: LockClient) {}
+  constructor(private readonly locks: Locks) {}
 
   onApplicationBootstrap(): void {
     this.job = this.locks.schedule(
