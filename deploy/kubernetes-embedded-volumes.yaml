@@ -54,7 +54,7 @@ spec:
         lockd-cluster: shop
     spec:
       automountServiceAccountToken: false
-      # Covers the preStop hook, and the long handler of docs/guides/shutdown.md with room for a longer `drain`.
+      # Covers the preStop hook, and the shutdown of docs/guides/shutdown.md with room for a longer `drain`.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true

@@ -77,7 +77,7 @@ spec:
     spec:
       serviceAccountName: shop
       automountServiceAccountToken: true
-      # Covers the preStop hook, and the long handler of docs/guides/shutdown.md with room for a longer `drain`.
+      # Covers the preStop hook, and the shutdown of docs/guides/shutdown.md with room for a longer `drain`.
       terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
