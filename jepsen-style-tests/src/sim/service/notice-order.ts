@@ -11,10 +11,10 @@ type State = (typeof STATES)[number];
 interface SessionView {
   /** The latest state that any message has named, by handle. A connection that the client has left can deliver late. */
   readonly latest: Map<number, State>;
-  /** What the client was last told about each request, by handle. */
+  /** The requests that have not ended, and that a message or an `ask` has named since the last attach. */
   readonly states: Map<number, 'waiting' | 'granted'>;
-  /** The same from before the last attach. The client still relies on those about which it asks. */
-  readonly earlier: Map<number, 'waiting' | 'granted'>;
+  /** The connection of the last attach. */
+  connection?: object;
   /** For each unacknowledged renewal, by stamp: the committed index when it was sent. */
   readonly renewals: Map<number, { readonly index: number; readonly isAttached: boolean }>;
 }
@@ -40,17 +40,23 @@ export class NoticeOrder implements MessageObserver {
       const renewal = { index: this.#truth.index, isAttached: message[REQUEST.renew.isWaiting] !== true };
       this.#viewOf(message[REQUEST.renew.session]).renewals.set(message[REQUEST.renew.stamp], renewal);
     } else if (message[TYPE] === 'ask') {
-      const { states, earlier } = this.#viewOf(message[REQUEST.ask.session]);
+      const { states, latest } = this.#viewOf(message[REQUEST.ask.session]);
       for (const handle of message[REQUEST.ask.handles]) {
-        const state = states.get(handle) ?? earlier.get(handle);
-        if (state !== undefined) states.set(handle, state);
+        const state = latest.get(handle) ?? 'ended';
+        if (state !== 'ended') states.set(handle, state);
       }
     }
   }
 
-  received(message: ServerMessage): void {
+  received(message: ServerMessage, connection: object): void {
     switch (message[TYPE]) {
-      case 'waiting':
+      case 'waiting': {
+        // The client ignores a late response on a former connection, and awaits that to its resent acquire.
+        const session = message[REPLY.waiting.session];
+        if ((this.#viewOf(session).connection ?? connection) === connection)
+          this.#learn(session, message[REPLY.waiting.handle], 'waiting');
+        return;
+      }
       case 'granted':
         this.#learn(message[REPLY.granted.session], message[REPLY.granted.handle], message[TYPE]);
         return;
@@ -58,9 +64,9 @@ export class NoticeOrder implements MessageObserver {
         this.#learn(message[REPLY.ended.session], message[REPLY.ended.handle], 'ended');
         return;
       case 'attached': {
-        const { states, earlier } = this.#viewOf(message[REPLY.attached.session]);
-        for (const [handle, state] of states) earlier.set(handle, state);
-        states.clear();
+        const view = this.#viewOf(message[REPLY.attached.session]);
+        view.connection = connection;
+        view.states.clear();
         return;
       }
       case 'requests':
@@ -106,7 +112,6 @@ export class NoticeOrder implements MessageObserver {
     const view = this.#sessions.get(session) ?? {
       latest: new Map(),
       states: new Map(),
-      earlier: new Map(),
       renewals: new Map(),
     };
     this.#sessions.set(session, view);
