@@ -279,7 +279,7 @@ describe.each(['Europe/London', 'Europe/Berlin', 'Asia/Kolkata', 'Australia/Sydn
         await cluster.setDate(middles[1] as Date);
         const jobs = patterns.map((pattern) => locks.schedule(pattern, pattern, { timeZone }, () => {}));
         const keys = jobs.map(({ next }) => monthOf(next as Date));
-        await cluster.advanceUntil(Promise.all(jobs.map(({ stop }) => stop())));
+        await cluster.advanceUntil(Promise.all(jobs.map((job) => job.stop())));
         expect(keys).toEqual(middles.flatMap((date) => Array(24).fill(oldMonthOf(date))));
       }
     });

@@ -29,7 +29,7 @@ type History = typeof histories extends fc.Arbitrary<infer Value> ? Value : neve
 
 async function play({ pattern, count, failing, events }: History, step: string, old: typeof current) {
   const { cluster, a, connect, schedule, cutOff, errors, warnings } = await setUp();
-  vi.mocked(process.emitWarning).mockClear();
+  vi.spyOn(process, 'emitWarning').mockClear();
   const log: unknown[] = [];
   const note = (what: unknown) => log.push([cluster.date.getTime(), what]);
   let hasCounts = false;

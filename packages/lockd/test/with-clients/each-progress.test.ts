@@ -74,14 +74,17 @@ describe('the counts', () => {
     ]);
   });
 
-  test.each(['3s', 0])('are exact after close() with a drain of %s, and then include skipped items', async (drain) => {
-    const { cluster, locks, batch, notes, startSecond } = await start(sendAll(range(5), { concurrency: 2 }, 1000));
-    await cluster.advanceUntil(locks.close({ drain }));
-    expect(await batch()).toMatchObject({ state: 'stopped', done: 2 });
-    await startSecond();
-    await cluster.advance(500);
-    expect([await batch(), (await notes()).length]).toMatchObject([{ state: 'ended', done: 5 }, 1]);
-  });
+  test.each(['3s', 0] as const)(
+    'are exact after close() with a drain of %s, and then include skipped items',
+    async (drain) => {
+      const { cluster, locks, batch, notes, startSecond } = await start(sendAll(range(5), { concurrency: 2 }, 1000));
+      await cluster.advanceUntil(locks.close({ drain }));
+      expect(await batch()).toMatchObject({ state: 'stopped', done: 2 });
+      await startSecond();
+      await cluster.advance(500);
+      expect([await batch(), (await notes()).length]).toMatchObject([{ state: 'ended', done: 5 }, 1]);
+    },
+  );
 
   test('go on across a failover, and are stopped after a crash', async () => {
     const settings = { connect: { sessionTtl: '4s' } };

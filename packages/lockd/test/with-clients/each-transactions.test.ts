@@ -9,7 +9,7 @@ const IN_TRANSACTION = 1;
 
 describe.each([
   ['postgresql', () => ({ rows })],
-  ['mysql', (sql: string) => [/^SELECT/.test(sql) ? rows : { serverStatus: IN_TRANSACTION, affectedRows: 1 }]],
+  ['mysql', (sql: string) => [sql.startsWith('SELECT') ? rows : { serverStatus: IN_TRANSACTION, affectedRows: 1 }]],
 ] as const)('a fence.transaction in %s', (dialect, respond) => {
   const query = async (given: string | { sql: string }) => respond(typeof given === 'string' ? given : given.sql);
   const borrow = async () => Object.assign(new EventEmitter(), { query, release: ignore });

@@ -87,7 +87,7 @@ test('lockd schedules and why show the counts of `each` during and after a run, 
   expect((await listing()).match(/running/g)).toHaveLength(1);
   expect((await lockd('why', 'batch')).stdout).toContain(String.raw`Step "send \u001b[2J": 2 of 3 done.`);
   finish();
-  await run.then(job.stop);
+  await run.then(() => job.stop());
   const batch = { step, state: 'ended', done: 3, failed: 0, total: 3 };
   expect(JSON.parse((await lockd('schedules', 'batch', '-o', 'json')).stdout)).toMatchObject({ batch });
   expect(JSON.parse((await lockd('why', 'batch', '-o', 'json')).stdout)).toMatchObject({ schedule: { batch } });
