@@ -47,7 +47,7 @@ async function start({ page = GUIDE, job = 'plainJob', launcher = [], listen = '
   const port = await reservePorts(2);
   const dataDir = JSON.stringify(mkdtempSync(join(project, 'data-')));
   const [first, second] = snippetsOf(page, pages.get(page)).map(({ text }) => text);
-  // The long handler replaces the short one.
+  // The page's second handler replaces its first.
   const program = (isLong ? first.split('async function shutDown')[0] + second : first)
     .replace("'this-machine'", `'this-machine', port: ${port}, dataDir: ${dataDir}`)
     .replace('listen(3000)', "listen(0, '127.0.0.1')")

@@ -74,18 +74,33 @@ export class LockdModule {
     };
     const hooks: FactoryProvider = {
       provide: NestHooks,
-      inject: [Locks, HttpAdapterHost],
-      // A test may override `Locks` with a mock that has nothing to close.
-      useFactory: (locks: Locks, host: HttpAdapterHost) =>
-        hasMethod(locks, 'close') ? new NestHooks(new AppShutdown(locks, limits, new Logger('lockd')), host) : null,
+      inject: [Locks, HttpAdapterHost, registration.provide],
+      useFactory(locks: Locks, host: HttpAdapterHost, registered: Registration): NestHooks | null {
+        registered.hasClient = true;
+        // A test may override `Locks` with a mock that has nothing to close.
+        if (!hasMethod(locks, 'close')) return null;
+        return new NestHooks(new AppShutdown(locks, limits, new Logger('lockd')), host);
+      },
     };
     return { module: LockdModule, global: true, imports, providers: [registration, client, hooks], exports: [Locks] };
   }
 }
 
-function registerOnce(host: HttpAdapterHost): true {
+/** NestJS creates every provider before `onModuleInit`, except those that depend on a request. */
+class Registration {
+  hasClient = false;
+
+  onModuleInit(): void {
+    if (this.hasClient) return;
+    throw invalid(
+      'each request would open its own client: remove request-scoped providers from the `inject` of LockdModule',
+    );
+  }
+}
+
+function registerOnce(host: HttpAdapterHost): Registration {
   if (applications.has(host))
     throw invalid('LockdModule is registered twice: call forRootAsync only in the root module, because it is global');
   applications.add(host);
-  return true;
+  return new Registration();
 }
