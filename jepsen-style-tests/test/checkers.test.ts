@@ -141,6 +141,17 @@ test('the linearizability checker reports two overlapping holders, not a correct
   expect(verdict?.summary).toContain('c0/1 (token 5) and c9/1 (token 11) had k at the same time');
 });
 
+test('an unanswered acquire explains a refused upgrade after an outage of any length', () => {
+  const laterNs = 3600e9;
+  const refusal = [
+    lineOf('c1/1', laterNs, laterNs + 1, { mode: 'shared' }),
+    lineOf('c1/1', laterNs + 2, laterNs + 3, { op: 'upgrade', result: 'fail', token: null }),
+  ];
+  const unanswered = lineOf('c0/1', 1, 2, { mode: 'shared', result: 'unknown', return: null, token: null });
+  expect(checkLinearizability(refusal).outcome).toBe('fail');
+  expect(checkLinearizability([unanswered, ...refusal]).outcome).toBe('pass');
+});
+
 /** Generates a valid history of `clients` processes, with reads, refusals, lost responses and expiries. */
 function longHistory(operations: number, keys: number, clients: number, seed: number): HistoryLine[] {
   const random = new Random(seed);
