@@ -158,7 +158,7 @@ test('a peer connection that receives nothing is terminated and dialed again', (
   expect(wires.length).toBeGreaterThan(1);
 });
 
-test('a peer can reconnect after a power failure, even though its old connection still looks open and recently answered a ping', () => {
+function listening() {
   const { clock, transport } = transportOf('b', 'a');
   const arrive = (start: string): Wire => {
     const wire = new Wire();
@@ -166,6 +166,11 @@ test('a peer can reconnect after a power failure, even though its old connection
     sendHello(wire, 'a', start);
     return wire;
   };
+  return { clock, transport, arrive };
+}
+
+test('a peer can reconnect after a power failure, even though its old connection still looks open and recently answered a ping', () => {
+  const { clock, transport, arrive } = listening();
   const first = arrive('first');
   expect(transport.isConnected('a' as NodeId)).toBe(true);
   const copy = arrive('of the copy');
@@ -182,4 +187,19 @@ test('a peer can reconnect after a power failure, even though its old connection
   clock.advance(PEER_LIMITS.rivalTimeoutMs - PEER_LIMITS.handshakeTimeoutMs + 100);
   expect([first.readyState, again.readyState]).toEqual([3, 1]);
   expect(transport.isConnected('a' as NodeId)).toBe(true);
+});
+
+test('a late message of a dead process does not refuse its successor, although a copy began a check earlier', () => {
+  const { clock, arrive } = listening();
+  const first = arrive('first');
+  arrive('of the copy');
+  clock.advance(PEER_LIMITS.rivalProofMs + 100);
+  const second = arrive('second');
+  first.emit('message', packFrame([PING]), true);
+  clock.advance(100);
+  expect(second.sentBytes).toBe(0);
+  clock.advance(PEER_LIMITS.handshakeTimeoutMs);
+  const again = arrive('second');
+  clock.advance(PEER_LIMITS.rivalTimeoutMs - PEER_LIMITS.handshakeTimeoutMs);
+  expect([first.readyState, again.readyState]).toEqual([3, 1]);
 });
