@@ -4,7 +4,7 @@ const fastify = `
 import assert from 'node:assert/strict';
 import Fastify from 'fastify';
 import { LockdError } from 'lockd';
-import { lockdPlugin } from 'lockd/fastify';
+import defaultExport, { lockdPlugin } from 'lockd/fastify';
 import { testCluster } from 'lockd/testing';
 
 void testCluster().then(async (cluster) => {
@@ -16,6 +16,11 @@ void testCluster().then(async (cluster) => {
   // @ts-expect-error The client must be awaited.
   await assert.rejects(async () => Fastify().register(lockdPlugin, { client: cluster.embed() }), LockdError);
   await app.close();
+  assert.equal(defaultExport, lockdPlugin);
+  const other = Fastify();
+  await other.register(import('lockd/fastify'), { client: await cluster.embed() });
+  assert.equal(await other.locks.withLock('a', () => 'held'), 'held');
+  await other.close();
   console.log('checked');
 });`;
 
