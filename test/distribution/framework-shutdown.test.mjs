@@ -30,7 +30,8 @@ const COMPILER_FLAGS =
 
 class Application extends Subprocess {
   constructor({ folder, framework, nodeFlags }, settings) {
-    super(process.execPath, [...nodeFlags, `${framework}.cjs`, JSON.stringify(settings)], {
+    const file = settings.isByHand ? `${framework}-by-hand.cjs` : `${framework}.cjs`;
+    super(process.execPath, [...nodeFlags, file, JSON.stringify(settings)], {
       cwd: folder,
       env: { HOME: settings.dataDir },
     });
@@ -111,6 +112,17 @@ function testTypes(project) {
   });
 }
 
+function testShutdownByHand(project) {
+  test('the shutdown of the guide of 0.12.0 still finishes a request and the running items', async () => {
+    const app = await project.start({ isByHand: true });
+    const response = app.post('late');
+    await app.terminateAfter('late');
+    expect(await text(await response)).toBe('ok');
+    app.agent.destroy();
+    await expectOrderlyEnd(app);
+  });
+}
+
 async function sendOverWebSocket(port) {
   const socket = new WebSocket(`ws://${HOST}:${port}`);
   await once(socket, 'open');
@@ -173,6 +185,7 @@ describe.each(firstUnlessFull([5, 4]))('Fastify %i', (major) => {
   const websocket = `@fastify/websocket@${{ 4: 10, 5: 11 }[major]}`;
   const project = useProject('fastify', major === 5, [`fastify@${major}`, websocket]);
   testTypes(project);
+  testShutdownByHand(project);
   testConnections((settings) => project.start(settings));
 
   test('a WebSocket also disconnects first if its plugin is registered before lockd', async () => {
@@ -214,6 +227,8 @@ describe.each(firstUnlessFull([12, 11, 10]))('NestJS %i', (major) => {
   const parts = NEST_PARTS.split(' ').map((name) => `@nestjs/${name}@${major}`);
   const project = useProject('nestjs', major === 12, [...parts, 'socket.io-client@4']);
   testTypes(project);
+  // That guide was for NestJS 12.
+  if (major === 12) testShutdownByHand(project);
 
   describe.each(['express', 'fastify'])('on %s', (adapter) => {
     const start = (settings) => project.start({ adapter, ...settings });

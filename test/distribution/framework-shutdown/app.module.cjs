@@ -2,7 +2,7 @@ const { Controller, Module, Post, Req, Res } = require('@nestjs/common');
 const { LockdModule } = require('lockd/nestjs');
 const work = require('./work.cjs');
 
-const { port, gateway, hasOwnPort, microservice, poolHook = 'onApplicationShutdown' } = work.settings;
+const { port, gateway, hasOwnPort, isByHand, microservice, poolHook = 'onApplicationShutdown' } = work.settings;
 
 const decorate = ({ prototype }, name, decorator) =>
   decorator(prototype, name, Object.getOwnPropertyDescriptor(prototype, name));
@@ -46,7 +46,10 @@ if (gateway) {
 
 const pool = () => moduleOf({ providers: [{ provide: 'pool', useValue: { [poolHook]: work.closePool } }] });
 const lockd =
-  microservice === 'alone' ? [] : [LockdModule.forRootAsync({ useFactory: work.openLocks, ...work.limits })];
+  isByHand || microservice === 'alone'
+    ? []
+    : [LockdModule.forRootAsync({ useFactory: work.openLocks, ...work.limits })];
 
 exports.AppModule = moduleOf({ imports: [pool(), ...lockd, pool()], controllers: [Routes], providers: [Gateway] });
+exports.moduleOf = moduleOf;
 exports.openLocks = work.openLocks;

@@ -20,7 +20,10 @@ let lockCount = 0;
 async function openLocks() {
   locks = await embed({ peers: 'this-machine', port: settings.port + 1, dataDir: settings.dataDir });
   const close = locks.close.bind(locks);
+  let closeCount = 0;
   async function reportingClose(options) {
+    // nestjs-by-hand.cjs has its hook in two modules.
+    if (settings.isByHand && closeCount++ > 0) return close(options);
     report('lockd-closing');
     stages.emit('closing');
     await close(options);
