@@ -1,11 +1,11 @@
 /** `lockd/nestjs`: the module for NestJS (docs/guides/nestjs.md). */
 import type { LockClient } from '@lockd/client';
-import { invalid } from '@lockd/client/for-embed';
+import { hasMethod, invalid } from '@lockd/client/for-embed';
 import { type DynamicModule, type FactoryProvider, Logger, type ModuleMetadata } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
 import { AppShutdown } from './frameworks/app-shutdown.ts';
 import { NestHooks } from './frameworks/nestjs-hooks.ts';
-import { type AppClient, checkClient, hasMethod, parseLimits, type ShutdownOptions } from './frameworks/options.ts';
+import { type AppClient, checkClient, parseLimits, type ShutdownOptions } from './frameworks/options.ts';
 
 // An application's own declarations must be able to name it.
 export type { AppClient };

@@ -1,5 +1,7 @@
 /** Opens and closes the lists of `tick.each`. */
 
+import { hasMethod } from '../options/checks.ts';
+
 export type List = Iterable<unknown> | AsyncIterable<unknown>;
 type ListIterator = Iterator<unknown> | AsyncIterator<unknown>;
 
@@ -27,8 +29,4 @@ export async function closeList(list: List, iterator: ListIterator): Promise<voi
 /** Reusable lists can have one of these methods: a Mongoose query has `read`, and a collection of Effect has `pipe`. */
 function isNodeStream(list: List): boolean {
   return hasMethod(list, 'read') && hasMethod(list, 'pipe');
-}
-
-function hasMethod<Name extends string>(owner: object, name: Name): owner is Record<Name, () => unknown> {
-  return typeof Reflect.get(owner, name) === 'function';
 }

@@ -99,3 +99,7 @@ export function functionAndOptions<Body, Options>(
   if (typeof body !== 'function') throw invalid(`${usage} needs a function to run`);
   return [body as Body, options as Options | undefined];
 }
+
+export function hasMethod<Name extends string>(value: unknown, name: Name): value is Record<Name, () => unknown> {
+  return typeof (value as Readonly<Record<string, unknown>> | undefined)?.[name] === 'function';
+}
