@@ -11,6 +11,7 @@ import { installedServers, startServer } from '../../examples/databases/src/serv
 import { execute } from '../../scripts/installs/execute.mjs';
 import { write } from '../../scripts/installs/programs.mjs';
 import { readJson } from '../../scripts/lib/root.mjs';
+import { publicPackages } from '../../scripts/package/contents.mjs';
 import { Release, reservePorts } from '../../tools/testkit/index.js';
 import { installable } from './archive.ts';
 
@@ -301,7 +302,9 @@ test.concurrent('a test cluster elects a leader in jsdom with the usual polyfill
 });
 
 test.concurrent('the declarations compile for ES2020 without skipLibCheck', () => {
-  const entries = Object.keys(readJson('package.json').exports).filter((entry) => !entry.endsWith('.json'));
+  // This project has no framework. framework-shutdown.test.mjs checks the declarations that need one.
+  const others = ['package.json', ...publicPackages[0].forFrameworks].map((name) => `./${name}`);
+  const entries = Object.keys(readJson('package.json').exports).filter((entry) => !others.includes(entry));
   const source = entries.map((entry, index) => `export * as entry${index} from 'lockd${entry.slice(1)}';`).join('\n');
   const flags = '--noEmit --strict --target es2020 --lib es2020 --module node16 --types node'.split(' ');
   writeFileSync(join(project, 'entries.cts'), source);

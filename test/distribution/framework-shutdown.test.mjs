@@ -110,6 +110,11 @@ function testTypes(project) {
     for (const file of ['typed.mjs', 'typed.cjs'])
       expect(await execute(process.execPath, [...project.nodeFlags, file], project.folder)).toContain('checked');
   });
+
+  test('the declarations compile without skipLibCheck', FULL, async () => {
+    const source = `export * from 'lockd/${project.framework}';`;
+    expect(await project.compile({ 'entry.mts': source, 'entry.cts': source }, '--skipLibCheck', 'false')).toBe('');
+  });
 }
 
 function testShutdownByHand(project) {
