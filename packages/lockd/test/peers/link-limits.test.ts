@@ -48,6 +48,7 @@ function transportOf(own: string, peer: string) {
   const clock = new FakeClock();
   const wires: Wire[] = [];
   const heard: string[] = [];
+  const logged: string[] = [];
   const transport = new PeerTransport({
     metrics: new MetricsRegistry(),
     name: own as NodeId,
@@ -61,7 +62,12 @@ function transportOf(own: string, peer: string) {
     turns: takeTurns(clock, () => transport.flush()),
     clock,
     random: () => 0,
-    log: { debug() {}, info() {}, warn() {}, error() {} },
+    log: {
+      debug() {},
+      info: (text) => logged.push(`info ${text}`),
+      warn: (text) => logged.push(`warn ${text}`),
+      error() {},
+    },
   });
   transport.start({
     handler: {
@@ -83,7 +89,7 @@ function transportOf(own: string, peer: string) {
     requiredLevel: () => 1,
     app: { onPayload() {}, onMembersReported() {}, onPeerUp() {}, onPeerDown() {} },
   });
-  return { clock, wires, heard, transport };
+  return { clock, wires, heard, logged, transport };
 }
 
 /** Creates the transport of node a, with an open connection to b. */
@@ -159,14 +165,14 @@ test('a peer connection that receives nothing is terminated and dialed again', (
 });
 
 function listening() {
-  const { clock, transport } = transportOf('b', 'a');
+  const { clock, logged, transport } = transportOf('b', 'a');
   const arrive = (start: string): Wire => {
     const wire = new Wire();
     transport.accept(wire);
     sendHello(wire, 'a', start);
     return wire;
   };
-  return { clock, transport, arrive };
+  return { clock, logged, transport, arrive };
 }
 
 test('a peer can reconnect after a power failure, even though its old connection still looks open and recently answered a ping', () => {
@@ -202,4 +208,36 @@ test('a late message of a dead process does not refuse its successor, although a
   const again = arrive('second');
   clock.advance(PEER_LIMITS.rivalTimeoutMs - PEER_LIMITS.handshakeTimeoutMs);
   expect([first.readyState, again.readyState]).toEqual([3, 1]);
+});
+
+test('a process that was refused as a copy is admitted after its rival has died', () => {
+  const { clock, transport, arrive } = listening();
+  const first = arrive('first');
+  const refused = arrive('second');
+  clock.advance(PEER_LIMITS.rivalProofMs + 100);
+  first.emit('message', packFrame([PING]), true);
+  clock.advance(100);
+  expect([first.readyState, refused.readyState, transport.copies().length]).toEqual([1, 3, 1]);
+  // The first process loses power, which leaves its connection open.
+  arrive('second');
+  clock.advance(PEER_LIMITS.handshakeTimeoutMs);
+  const again = arrive('second');
+  clock.advance(PEER_LIMITS.rivalTimeoutMs - PEER_LIMITS.handshakeTimeoutMs + 100);
+  expect([first.readyState, again.readyState, transport.copies().length]).toEqual([3, 1, 0]);
+});
+
+test('a node logs no lost link if a slow peer gives up its handshake before it has read the response', () => {
+  const { clock, logged, arrive } = listening();
+  const wire = arrive('first');
+  clock.advance(PEER_LIMITS.handshakeTimeoutMs + 100);
+  wire.emit('close');
+  expect(logged).toEqual([]);
+});
+
+test('a node warns of a lost link if the peer has used it', () => {
+  const { logged, arrive } = listening();
+  const wire = arrive('first');
+  wire.emit('message', packFrame([PING]), true);
+  wire.emit('close');
+  expect(logged).toEqual(['info connected to a peer', 'warn the link to a peer ended']);
 });
