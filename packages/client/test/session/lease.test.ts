@@ -517,6 +517,18 @@ describe('a lock with its own lease', () => {
     expect(acquiring.value?.remaining).toBeGreaterThan(4000 * 0.98 - 100 - 1001);
   });
 
+  test('the error of a `maxHold` that ends early after a wait does not claim that the lock was held for longer', async () => {
+    const { world, cluster, client } = await connected();
+    const free = cluster.occupy('a');
+    const acquiring = client.acquire('a', { maxHold: '10s', wait: '1m' });
+    await world.advance(2400);
+    free();
+    const { signal } = await soon(world, acquiring);
+    await world.advance(8000);
+    expect(signal.reason).toMatchObject({ reason: 'max-hold' });
+    expect((signal.reason as Error).message).toMatch(/its `maxHold` expired$/);
+  });
+
   test('most of a `maxHold` of 500 ms remains after the acquire has waited for almost that long', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
