@@ -1,5 +1,8 @@
 import type { Link } from './link.ts';
 
+/** The most addresses whose failures are kept. Service discovery can supply new ones for ever. */
+const MAX_ADDRESSES = 7;
+
 /** The last failure between the client and the cluster, for error messages. */
 export class LastFailure {
   #text = 'no endpoint has responded yet';
@@ -10,17 +13,29 @@ export class LastFailure {
   #authFailure: { readonly link: Link; readonly text: string } | undefined;
   /** Whether the last failure is that the connected node rejected the session, and has not accepted it since. */
   #isRefused = false;
+  /** The last failure of each address since a session was last opened or resumed, oldest first. */
+  readonly #byAddress = new Map<string, string>();
+  #resolveFailure: string | undefined;
 
   /** Records that a connection has closed. */
   closed(link: Link, reason: string): void {
     this.#text = `${link.address}: ${reason}`;
     this.#isRefused = false;
     if (link.endpoint === this.#authFailure?.link.endpoint) this.#authFailure = undefined;
+    this.#byAddress.delete(link.address);
+    this.#byAddress.set(link.address, reason.startsWith(link.address) ? reason : this.#text);
+    const [oldest] = this.#byAddress.keys();
+    if (oldest !== undefined && this.#byAddress.size > MAX_ADDRESSES) this.#byAddress.delete(oldest);
   }
 
   /** Records that DNS or the application's `endpoints` function returned no addresses. */
   unresolved(reason: string): void {
     this.#text = `cannot resolve the endpoints: ${reason}`;
+    this.#resolveFailure = this.#text;
+  }
+
+  resolved(): void {
+    this.#resolveFailure = undefined;
   }
 
   /** Records that the connected node rejected a request, which will be retried. */
@@ -35,7 +50,8 @@ export class LastFailure {
   }
 
   /** Records that a node accepted the credentials. */
-  welcomed(): void {
+  welcomed(link: Link): void {
+    this.#byAddress.delete(link.address);
     this.#authFailure = undefined;
   }
 
@@ -44,6 +60,12 @@ export class LastFailure {
    */
   accepted(): void {
     this.#isRefused = false;
+  }
+
+  /** Records that a session was opened or resumed. */
+  recovered(): void {
+    this.accepted();
+    this.#byAddress.clear();
   }
 
   /** The message of a node that rejected the credentials. Undefined while the client is connected. */
@@ -62,6 +84,14 @@ export class LastFailure {
     return link.writeDelayMs > 0
       ? slowWriteText(link)
       : `${link.address} has not responded, perhaps because the cluster has no quorum`;
+  }
+
+  /** Lists all current failures. The last one alone may be that of a dead node, and hide why the others refuse. */
+  outage(link: Link | undefined): string {
+    const first = link === undefined ? this.authFailure(link) : this.silence(link);
+    const texts = new Set([first, this.#resolveFailure, ...[...this.#byAddress.values()].sort()]);
+    texts.delete(undefined);
+    return texts.size === 0 ? this.#text : [...texts].join('; ');
   }
 }
 
