@@ -1,4 +1,5 @@
 import { LockdError } from '../errors/errors.ts';
+import { uncertain } from '../errors/outcome.ts';
 import type { Duration, ErrorCode } from '../protocol/index.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 import { checkWait, DEFAULT_WAIT_MS } from './options/lock-options.ts';
@@ -51,10 +52,11 @@ export async function askUntilAnswered<Result>(
   for (let failure: LockdError | undefined; ; ) {
     try {
       return await ask(failure);
-    } catch (error) {
+    } catch (thrown) {
       // Check the signal first: its reason may be the `LockLost` of another lock, which would look like a retryable
       // error.
       if (signal?.aborted === true) throw signal.reason;
+      const error = failure === undefined || failure.outcome === 'not-applied' ? thrown : uncertain(thrown);
       if (!(error instanceof LockdError && error.retryable && HAS_LEFT_QUEUE.has(error.code))) throw error;
       if (isTry && error.code !== 'LOCKD_SESSION_EXPIRED') throw error;
       failure = error;

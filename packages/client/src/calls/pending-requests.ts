@@ -35,6 +35,8 @@ export class PendingRequests {
   readonly #unsent: Readonly<Record<RequestLane, Set<Call>>> = { read: new Set(), keyed: new Set(), watch: new Set() };
   /** The unanswered calls that were sent on the current connection, by request ID. */
   readonly #sent = new Map<number, Call>();
+  /** The calls that have a `previousId`, by that ID. */
+  readonly #continued = new Map<number, Call>();
   #sentReadCount = 0;
   /** The request IDs of cancelled watches for which an `unwatch` message has yet to be sent. */
   #unwatched: number[] = [];
@@ -71,9 +73,16 @@ export class PendingRequests {
     return this.#sent.get(id);
   }
 
+  /** Records that the request with this ID has had no effect. */
+  notApplied(id: number): void {
+    const call = this.#sent.get(id) ?? this.#continued.get(id);
+    if (call !== undefined) call.uncertainCount--;
+  }
+
   /** Forgets the call's latest request. A response to it is then ignored. */
   forget(call: Call): void {
     if (this.#sent.delete(call.id) && call.policy.lane === 'read') this.#sentReadCount--;
+    this.#continued.delete(call.previousId);
     call.id = 0;
     if (call.repeat !== undefined) this.#host.timers.waits.remove(call.repeat);
     call.repeat = undefined;
@@ -125,7 +134,10 @@ export class PendingRequests {
   #nextRequest(call: Call, nowMs: number): ClientMessage {
     const waitMs = waitOf(call);
     const restMs = waitMs === 0 ? 0 : Math.max(1, Math.ceil(call.startMs + waitMs - nowMs));
+    const previousId = call.id;
     this.forget(call);
+    call.previousId = previousId;
+    if (previousId !== 0) this.#continued.set(previousId, call);
     call.id = this.#host.nextId();
     call.sentMs = nowMs;
     call.sentWaitMs = Math.min(restMs, LONGEST_WAIT_MS);

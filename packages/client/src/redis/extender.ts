@@ -1,5 +1,6 @@
 import { Deferred } from '../errors/deferred.ts';
 import { invalid, LockdError, noQuorumError } from '../errors/errors.ts';
+import { throwUncertain, uncertain } from '../errors/outcome.ts';
 import { LIMITS, withGrace } from '../protocol/index.ts';
 import type { Grant } from './grants.ts';
 import type { OldRedis, RedisKeys } from './old-redis.ts';
@@ -57,7 +58,7 @@ export class Extender {
       if (!(await this.#extendBoth(keys, grant, durationMs, this.timeoutOf(grant, durationMs)))) return false;
       // The new lease counts from when the extend began. If an outage has used up half of it, extend once more.
       if (grant.restMs > grant.lengthMs / 2) return true;
-      return await this.#extendBoth(keys, grant, durationMs, this.timeoutOf(grant, durationMs));
+      return await this.#extendBoth(keys, grant, durationMs, this.timeoutOf(grant, durationMs)).catch(throwUncertain);
     });
   }
 
@@ -96,6 +97,8 @@ export class Extender {
     }
     try {
       if (!(await areAllTrue(results))) return false;
+    } catch (error) {
+      throw old === undefined ? error : uncertain(error);
     } finally {
       isOver = true;
     }
@@ -123,10 +126,12 @@ export class Extender {
   }
 
   async #keepTrying(restMs: () => number, attempt: (timeoutMs: number) => Promise<boolean>): Promise<boolean> {
-    for (;;) {
+    for (let mayHaveApplied = false; ; ) {
       try {
         return await attempt(Math.max(1, restMs()));
-      } catch (error) {
+      } catch (thrown) {
+        mayHaveApplied ||= thrown instanceof LockdError && thrown.outcome !== 'not-applied';
+        const error = mayHaveApplied ? uncertain(thrown) : thrown;
         const isTransient = error instanceof LockdError && error.retryable && this.#port.isClosing !== true;
         if (!isTransient || restMs() <= RETRY_MS) throw error;
         await this.#port.pause(RETRY_MS);

@@ -16,6 +16,7 @@ const [OWN, NEXT] = [
 ] as const;
 const CONFLICT = finalError('LOCKD_CONFLICT', 'refused');
 const UNSENT = noQuorumError('no leader', 'not-applied');
+const UNCERTAIN = noQuorumError('no leader', 'unknown');
 
 /** By default, every write succeeds and every read finds nothing. */
 function setUp(hasRedis = false) {
@@ -208,14 +209,49 @@ describe('an extend', () => {
   });
 });
 
+describe('a command whose last step is refused has the outcome `unknown`', () => {
+  const REFUSED = { code: 'LOCKD_CONFLICT', outcome: 'unknown' };
+
+  test('if it has acquired the lock, and cannot restart its lease', async () => {
+    const { store, lockd, slow } = setUp();
+    lockd.acquire.mockImplementation(slow(2000, OWN.token));
+    lockd.extend.mockRejectedValue(CONFLICT);
+    await expect(store.acquire(JOB, 'v', 10_000)).rejects.toMatchObject(REFUSED);
+  });
+
+  test.each(['uncertain', 'slow'])('if its first extend was %s', async (first) => {
+    const { store, lockd, world, slow } = await holding();
+    const lost: Port['extend'] = (_names, _value, _token, _leaseMs, _timeoutMs, onUncertain) => {
+      onUncertain?.(() => false);
+      return Promise.reject(UNCERTAIN);
+    };
+    lockd.extend.mockImplementationOnce(first === 'slow' ? slow(3000, true) : lost).mockRejectedValue(CONFLICT);
+    const extending = outcome(store.extend(JOB, 'v', 5000));
+    await world.advance(1000);
+    expect(extending.error).toMatchObject(REFUSED);
+  });
+
+  test('if it has deleted another of its keys', async () => {
+    const { store, lockd } = await holding();
+    lockd.release.mockResolvedValueOnce(1).mockRejectedValueOnce(CONFLICT);
+    await expect(store.release(PAIR, null)).rejects.toMatchObject(REFUSED);
+  });
+
+  test.each(['acquire', 'extend', 'release'] as const)('if its %s has reached Redis', async (command) => {
+    const { store, lockd } = command === 'extend' ? await holding(true) : setUp(true);
+    lockd[command].mockRejectedValue(command === 'release' ? UNSENT : CONFLICT);
+    await expect(store[command](JOB, 'v', 5000)).rejects.toMatchObject({ outcome: 'unknown' });
+  });
+});
+
 describe('a release', () => {
   test.each([
-    [UNSENT, [7, 7]],
-    [CONFLICT, [7]],
-  ])('that fails with %s rejects, and only a transient failure is retried', async (error, tokens) => {
+    [UNSENT, UNCERTAIN, [7, 7]],
+    [CONFLICT, CONFLICT, [7]],
+  ])('that fails with %s rejects, and only a transient failure is retried', async (error, reported, tokens) => {
     const { store, lockd, releasedTokens } = await holding();
     lockd.release.mockRejectedValueOnce(error);
-    await expect(store.release(JOB, 'v')).rejects.toBe(error);
+    await expect(store.release(JOB, 'v')).rejects.toEqual(reported);
     expect(releasedTokens()).toEqual(tokens);
   });
 
@@ -233,7 +269,7 @@ describe('a release', () => {
   test('whose session ends succeeds only if its retry does', async () => {
     const { store, lockd } = await holding();
     lockd.release.mockRejectedValueOnce(expiredError('unknown')).mockRejectedValueOnce(UNSENT);
-    await expect(store.release(JOB, 'v')).rejects.toBe(UNSENT);
+    await expect(store.release(JOB, 'v')).rejects.toEqual(UNCERTAIN);
   });
 
   test.each([

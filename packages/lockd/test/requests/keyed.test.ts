@@ -371,6 +371,51 @@ describe('repeated keyed requests', () => {
   });
 });
 
+describe('the outcome of a refused keyed request', () => {
+  test.each([false, true])('is `unknown` if its grant has ended before the response (snapshot: %s)', (isSkipped) => {
+    const { fixture, leader, follower, pass, info } = setUp();
+    leader.acquire('first');
+    const waiter = follower.acquire('k', 4000, 250);
+    const node = fixture.node('n2');
+    node.lastIndex = fixture.lastIndex;
+    leader.release('first');
+    expect(info()?.holders).toHaveLength(1);
+    pass(500);
+    if (isSkipped) {
+      vi.spyOn(node.requests.keyed, 'granted').mockImplementationOnce(() => {});
+      node.requests.keyed.stateReplaced();
+    }
+    node.lastIndex = Number.POSITIVE_INFINITY;
+    pass(100);
+    expect(waiter()).toMatchObject({ code: 'LOCKD_NOT_HELD', outcome: 'unknown' });
+  });
+
+  test('is `unknown` if the node has repeated an extend that was applied', () => {
+    const { fixture, leader, follower, pass } = setUp();
+    leader.acquire('k');
+    const node = fixture.node('n2');
+    node.lastIndex = fixture.lastIndex;
+    const extend = follower.extend('k', 9000);
+    leader.release('k');
+    fixture.elect(undefined);
+    fixture.elect('n1');
+    pass(100);
+    node.lastIndex = Number.POSITIVE_INFINITY;
+    pass(100);
+    expect(extend()).toMatchObject({ code: 'LOCKD_NOT_HELD', outcome: 'unknown' });
+  });
+
+  test('is `not-applied` if it has only waited, even through a failover', () => {
+    const { fixture, leader, follower, pass } = setUp();
+    leader.acquire('first');
+    const waiter = follower.acquire('k', 1000);
+    fixture.elect(undefined);
+    fixture.elect('n1');
+    pass(1500);
+    expect(waiter()).toMatchObject({ code: 'LOCKD_BUSY', outcome: 'not-applied' });
+  });
+});
+
 describe('keyed requests of a client that disconnects', () => {
   test('a node without a leader drops a disconnected client’s sessionless (HTTP API) acquire, but still forwards that client’s release', () => {
     const { fixture, leader, follower, pass, info } = setUp();
