@@ -141,6 +141,22 @@ test('the linearizability checker reports two overlapping holders, not a correct
   expect(verdict?.summary).toContain('c0/1 (token 5) and c9/1 (token 11) had k at the same time');
 });
 
+test('a report counts its times from the given origin, and shows the refusal of a holder that a read names', () => {
+  const refused = lineOf('c1/1', 2e9, 5e9, { result: 'fail', token: null, because: 'waiter' });
+  const read = lineOf('c2/1', 3e9, 4e9, { op: 'read', owner: null, holder: 'c1/1' });
+  const [failure] = checkLinearizability([refused, read], { originNs: 0 }).failures;
+  expect(failure?.what).toContain('between 3.000000 s and 4.000000 s');
+  expect(failure?.story[0]).toBe('c1/1 was refused k (waiter), between 2.000000 s and 5.000000 s');
+});
+
+test('every check counts its times from the given origin', async () => {
+  for (const file of filesOf('known-bad')) {
+    const verdicts = checkHistory(await readHistory(`${folder('known-bad')}/${file}`), { originNs: -7e15 });
+    for (const sentence of verdicts.flatMap(({ failures }) => failures.flatMap(({ story }) => story)))
+      expect(sentence).toMatch(/ 7\d{6}\.\d{6} s/);
+  }
+});
+
 test('an unanswered acquire explains a refused upgrade after an outage of any length', () => {
   const laterNs = 3600e9;
   const refusal = [

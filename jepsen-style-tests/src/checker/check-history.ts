@@ -17,11 +17,11 @@ export interface CheckOptions extends LinearizabilityOptions {
 export function checkHistory(lines: readonly HistoryLine[], options: CheckOptions = {}): readonly Verdict[] {
   return [
     checkLinearizability(lines, options),
-    checkTokens(lines),
+    checkTokens(lines, options),
     checkAtMostOnce(lines, options),
-    checkFifo(lines),
-    checkLeaseBounds(lines),
-    checkToldBeforeLost(lines),
-    checkReservations(lines),
+    checkFifo(lines, options),
+    checkLeaseBounds(lines, options),
+    checkToldBeforeLost(lines, options),
+    checkReservations(lines, options),
   ];
 }

@@ -1,7 +1,12 @@
 import { type HistoryLine, modeOf } from '../history/history-line.ts';
 import type { Failure } from './verdict.ts';
 
-/** The time of a history's first call. Reports show times relative to it. */
+export interface ReportOptions {
+  /** The instant from which a report counts its times. @default the history's first call */
+  readonly originNs?: number | undefined;
+}
+
+/** The time of a history's first call. */
 export function originOf(lines: readonly HistoryLine[]): number {
   return lines.reduce((first, line) => Math.min(first, line.call), Infinity);
 }

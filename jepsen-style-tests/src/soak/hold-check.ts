@@ -25,7 +25,7 @@ export class HoldCheck {
   constructor(originNs: number, onHold: (lines: readonly HistoryLine[]) => void) {
     this.#onHold = onHold;
     this.#checks = [
-      ['linearizability', checkLinearizability, new Findings([], originNs)],
+      ['linearizability', (lines) => checkLinearizability(lines, { originNs }), new Findings([], originNs)],
       ['token monotonicity', checkTokens, new Findings([], originNs)],
     ];
   }
