@@ -71,6 +71,7 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'connection refused',
     'judged: expiry upper bound',
     'judged: stolen and told',
+    'judged: true outcomes',
     'mixed: deadlock broken',
   ],
   embedded: [

@@ -18,4 +18,6 @@ export { openListController } from './embed/worker-thread/list/list-platform.ts'
 export { CrashWitness } from './embed/worker-thread/member/crash-witness.ts';
 export { openPodController } from './embed/worker-thread/pod/pod-platform.ts';
 export { chainFrom, explain } from './explain/lock-text.ts';
+export type { KeyedAnswer } from './lock-table/state/sink.ts';
+export { keyHashOf } from './requests/validation.ts';
 export type { LifeSystem } from './storage/life.ts';

@@ -1,6 +1,7 @@
 import type { Chance } from '@lockd/raft/testing';
 import { FOR_EVER_US, type MemberFaults, SECOND_US } from '../raft/member-faults.ts';
 import type { FaultInjector } from '../world/fault-injector.ts';
+import { WAITER_RESET } from './profile.ts';
 import type { NemesisContext, ServiceNode } from './service-node.ts';
 import type { SimClient } from './sim-client.ts';
 import type { StreamCuts } from './stream-cuts.ts';
@@ -99,6 +100,28 @@ export class ClientFaults {
       default:
         throw new Error(`unknown fault ${fault}`);
     }
+  }
+
+  /**
+   * Sometimes cuts a waiter off for the end of its wait, and then resets its connections, so that it
+   * misses what has happened to its request.
+   */
+  resetAroundDeadline(client: SimClient, waitMs: number, isWaiting: () => boolean): void {
+    const { world, internet, profile } = this.#context;
+    const drawn = this.#injector.ambush(client.host, 'wait', profile.faults.has(WAITER_RESET) ? 300 : 0);
+    if (drawn === undefined) return;
+    const { name, chance } = drawn;
+    // After a longer silence, the client would close the connection itself before its deadline.
+    const beforeUs = Math.min(900 * waitMs, chance.between(200_000, 500_000));
+    const lastsUs = Math.max(0, beforeUs + chance.between(-50_000, 500_000));
+    world.in(1000 * waitMs - beforeUs, () => {
+      if (this.#injector.isOver || !isWaiting()) return;
+      this.#injector.struck({ name, fault: WAITER_RESET });
+      this.#injector.later(lastsUs, () => {
+        for (const id of this.#nodeHosts) internet.reset(client.host, id);
+      });
+      this.#cuts.between([client.host], this.#nodeHosts, chance.pick(['in', 'both']), lastsUs + 1);
+    });
   }
 
   /** Crashes, freezes or partitions a client for the rest of the run. */

@@ -9,7 +9,7 @@ import { ClientFaults } from './client-faults.ts';
 import { Copies } from './copies.ts';
 import type { CrowdClient } from './crowd-client.ts';
 import type { FollowerClients } from './follower-clients.ts';
-import { COPIES, CORRECTION_PPM, LONG_STALLS } from './profile.ts';
+import { COPIES, CORRECTION_PPM, LONG_STALLS, WAITER_RESET } from './profile.ts';
 import type { NemesisContext, ServiceNode } from './service-node.ts';
 import type { SimClient } from './sim-client.ts';
 import { StreamCuts } from './stream-cuts.ts';
@@ -21,7 +21,7 @@ import { StreamCuts } from './stream-cuts.ts';
 export const CLOCKS_CORRECTED = 'clocks corrected by a twelfth';
 export const LEADER_LIMITED = 'leader with a CPU limit';
 
-export const SERVICE_FAULTS: readonly string[] = [
+const SCHEDULED_FAULTS: readonly string[] = [
   'node isolated',
   'node isolated with its clients',
   'node mute',
@@ -68,6 +68,8 @@ export const SERVICE_FAULTS: readonly string[] = [
   ...Object.values(LONG_STALLS),
 ];
 
+export const SERVICE_FAULTS: readonly string[] = [...SCHEDULED_FAULTS, WAITER_RESET];
+
 /** How clocks are corrected: not at all, slowed down, or sped up. */
 const CORRECTIONS_PPM: readonly number[] = [0, -CORRECTION_PPM, CORRECTION_PPM];
 
@@ -101,7 +103,7 @@ export class ServiceNemesis {
     this.#clients = clients;
     this.#crowd = crowd;
     this.#atFollowers = atFollowers;
-    const cluster = new ClusterFaults(context, nodes, context.profile, SERVICE_FAULTS, drawing, {
+    const cluster = new ClusterFaults(context, nodes, context.profile, SCHEDULED_FAULTS, drawing, {
       replaced: () => undefined,
       added: giveAddress,
       tended: (leader) => this.#giveAddresses(leader),
@@ -159,6 +161,11 @@ export class ServiceNemesis {
   /** Crashes, freezes or partitions a client for the rest of the run. */
   vanish(client: SimClient, how: string): void {
     this.#clientFaults.vanish(client, how);
+  }
+
+  /** Called when a client sends an acquire that may wait. */
+  onWait(client: SimClient, waitMs: number, isWaiting: () => boolean): void {
+    this.#clientFaults.resetAroundDeadline(client, waitMs, isWaiting);
   }
 
   /** Sometimes injects a fault into a node right after it becomes candidate or leader. */

@@ -13,6 +13,9 @@ export const LONG_STALLS = {
   leader: 'disk of the leader stalled beyond the TTL',
 } as const;
 
+/** The name of the fault that a wait triggers. A run that has it also has the workload of short-calls.ts. */
+export const WAITER_RESET = 'waiter reset around its deadline';
+
 /**
  * The maximum rate at which a time service slews a clock: a twelfth, as in chrony, which most Linux distributions use.
  */
@@ -85,10 +88,11 @@ export function drawServiceProfile(
     faultEveryUs: hasFewFaults ? 15_000_000 : chance.pick([500_000, 1_000_000, 2_000_000, 4_000_000]),
     ambushPerMille: hasFewFaults ? 0 : chance.pick([0, 30, 100]),
     faults: new Set([
-      ...faultNames.filter((name) => name !== COPIES && !longStalls.includes(name) && chance.perMille(share)),
+      ...faultNames.filter((name) => ![COPIES, WAITER_RESET, ...longStalls].includes(name) && chance.perMille(share)),
       // These faults are chosen with separate random streams, so that they do not affect the seed's other choices.
       ...(chance.split(COPIES).oneIn(4) ? [COPIES] : []),
       ...(chance.split('long stalls').oneIn(3) ? longStalls : []),
+      ...(chance.split(WAITER_RESET).oneIn(5) ? [WAITER_RESET] : []),
     ]),
     clients: chance.between(3, 5),
     lanesPerClient: chance.between(2, 3),

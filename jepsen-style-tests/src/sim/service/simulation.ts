@@ -20,6 +20,7 @@ import { Beliefs } from './beliefs.ts';
 import { BoundClient } from './bound-client.ts';
 import { CrowdClient } from './crowd-client.ts';
 import { FollowerClients } from './follower-clients.ts';
+import { LogEffects } from './log-effects.ts';
 import { LogTrace } from './log-trace.ts';
 import { KeyedClaims } from './mixed/keyed-claims.ts';
 import { LatchBook } from './mixed/latch-book.ts';
@@ -75,6 +76,7 @@ class ServiceSimulation implements Run {
   readonly #collector = new Collector();
   readonly #beliefs: Beliefs;
   readonly #truth: Truth;
+  readonly #effects: LogEffects;
   readonly #nodes: readonly ServiceNode[];
   readonly #versions: Versions;
   readonly #founding: Founding;
@@ -110,7 +112,8 @@ class ServiceSimulation implements Run {
       () => this.#clients,
       () => this.#truth,
     );
-    this.#truth = new Truth(new LogTrace(world, trace, this.#beliefs), counters);
+    this.#effects = new LogEffects(world);
+    this.#truth = new Truth(new LogTrace(world, trace, this.#beliefs), counters, this.#effects);
     this.#versions = new Versions(world, Chance.of(seed, 'service versions'), profile.isUpgrade);
     this.#founding = new Founding(seed, world, counters);
     const nodes: NodeContext = {
@@ -164,6 +167,7 @@ class ServiceSimulation implements Run {
           level: () => this.#truth.table.level,
           truth: this.#truth,
           onReceived: (client) => this.#beliefs.received(client),
+          onWait: (client, waitMs, isWaiting) => this.#nemesis.onWait(client, waitMs, isWaiting),
         }),
     );
     const lone = { seed, world, counters, internet, ttlMs: profile.ttlMs };
@@ -209,6 +213,10 @@ class ServiceSimulation implements Run {
       this.#trace.event(this.#world.nowUs, 'nemesis', 'has destroyed more than a cluster can lose');
     }
     for (const node of this.#nodes) node.takeCounters();
+    for (const check of this.#clients.flatMap(({ outcomes }) => outcomes)) {
+      this.#counters.add('judged: true outcomes', check.deniedCount);
+      check.judge(this.#effects);
+    }
     this.#judge(core !== undefined);
   }
 
@@ -319,6 +327,8 @@ class ServiceSimulation implements Run {
     this.#counters.add('answered operations', this.#collector.operationCount);
     const verdicts = judgeRun({
       collector: this.#collector,
+      // The trace counts from 0.
+      originNs: 0,
       expiry: {
         ttlNs: ttlMs * 1e6,
         leadersSinceNs: this.#leadersSinceNs,

@@ -9,9 +9,11 @@ import {
   SESSION_COMMAND,
   type TableSink,
 } from 'lockd/service';
+import type { KeyedAnswer } from 'lockd/simulator';
 import type { Counters } from '../world/counters.ts';
 import { Violation } from '../world/violation.ts';
 import { type KnownRequest, knownRequest } from './known-request.ts';
+import type { LogEffects } from './log-effects.ts';
 
 /** The reason for the end of requests whose session has expired. */
 export const SESSION_EXPIRED = 'its session expired';
@@ -41,6 +43,7 @@ export class Truth implements TableSink {
   readonly table: LockTable = new LockTable();
   readonly #events: LogEvents;
   readonly #counters: Counters;
+  readonly #effects: LogEffects | undefined;
   readonly #requests = new Map<number, Map<number, KnownRequest>>();
   /** The waiting requests of each lock, in log order. */
   readonly #queues = new Map<string, KnownRequest[]>();
@@ -52,6 +55,7 @@ export class Truth implements TableSink {
    */
   readonly #answers = new Map<string, { readonly text: string; readonly term: number }>();
   readonly #hashes = new Map<number, number>();
+  #command: Command | undefined;
   #index = 0;
   #term = 0;
   #refusedEnds = 0;
@@ -69,7 +73,8 @@ export class Truth implements TableSink {
   /** Whether the log entry being applied breaks a deadlock, in which case it may grant a request out of FIFO order. */
   #breaksDeadlock = false;
 
-  constructor(events: LogEvents, counters: Counters) {
+  constructor(events: LogEvents, counters: Counters, effects?: LogEffects) {
+    this.#effects = effects;
     this.#events = events;
     this.#counters = counters;
   }
@@ -99,6 +104,7 @@ export class Truth implements TableSink {
     }
     this.#events.applies(command, index);
     this.#before(command, index, term);
+    this.#command = command;
     this.#newGrants = [];
     this.#breaksDeadlock = command[OPCODE] === OP.breakDeadlock;
     this.table.apply(command, index, term, this);
@@ -235,6 +241,7 @@ export class Truth implements TableSink {
     // An acquire that is answered without a grant is over. This happens if `once` finds that its job is already done.
     const request = this.request(session, seq);
     if (request !== undefined) this.#over(request);
+    else this.#effects?.applied(session, seq, this.#index);
     const key = `${session} ${seq}`;
     this.#whenDone.get(key)?.();
     this.#whenDone.delete(key);
@@ -261,6 +268,7 @@ export class Truth implements TableSink {
     token: number,
     detail: { readonly slot?: number; readonly slots?: readonly number[]; readonly shares?: number } | null,
   ): void {
+    this.#effects?.applied(session, handle, this.#index);
     // Skip keyed locks (locks without a session, as in the HTTP API), whose request id is 0. keyed-claims.ts checks
     // those.
     if (handle === 0) return;
@@ -329,7 +337,9 @@ export class Truth implements TableSink {
 
   wanted(): void {}
 
-  keyedAnswered(): void {}
+  keyedAnswered(lock: number, _attempt: number, answer: KeyedAnswer): void {
+    this.#effects?.keyedAnswered(this.#command as Command, this.#index, lock, answer);
+  }
 
   keyedExtended(): void {}
 

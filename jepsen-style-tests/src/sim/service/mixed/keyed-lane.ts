@@ -63,6 +63,7 @@ const adapter: Program = async ({ around }, name) => {
   const redis = redisForLocks<Record<'set' | 'eval' | 'del' | 'pexpire' | 'pttl', Command>>(client, {
     onError: () => {},
   });
+  around.spy?.watchRedis(redis);
   const who = `value of ${around.name} at ${time.nowNs()}`;
   const value = random.chance(0.5) ? who : 'constant';
   const endIn = (durationMs: number): number => time.nowNs() + (durationMs - 2) * CERTAIN_SHARE * 1e6;

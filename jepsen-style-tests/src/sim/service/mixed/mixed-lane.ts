@@ -5,6 +5,7 @@ import type { WorkerReport } from '../../../workload/messages.ts';
 import type { Counters } from '../../world/counters.ts';
 import type { FencedAccount } from '../../world/fenced-account.ts';
 import type { Belief } from '../belief.ts';
+import type { CallSpy } from '../call-spy.ts';
 import type { KeyedClaims } from './keyed-claims.ts';
 import type { LatchBook } from './latch-book.ts';
 
@@ -21,6 +22,7 @@ export interface MixedSurroundings {
   readonly account: FencedAccount;
   /** Returns the cluster's current feature level. */
   readonly level: () => number;
+  readonly spy?: CallSpy;
 }
 
 /** The state that one client's programs share, including the locks that the client considers held. */
