@@ -1,4 +1,5 @@
 /** Compares ways to take locks by measuring them in interleaved rounds, each against a baseline in the same round. */
+
 import type { DriverSpec } from '../drivers/driver.ts';
 import { LoadGenerator } from '../load/load-generator.ts';
 import { median } from '../measure/statistics.ts';
@@ -7,6 +8,7 @@ import type { Table } from '../report/report.ts';
 import type { RunningSystem } from '../systems/system.ts';
 import { type Context, freshPrefix, SESSION_TTL_MS, type Timing } from './context.ts';
 import { countErrors, cpuPerThousand, measure, medianOf, type Sample } from './measure.ts';
+import { RAMP_UP_METHOD, rampUp } from './ramp-up.ts';
 import { errorText } from './w1-uncontended.ts';
 
 /** One candidate in a throughput comparison: a load generator and the lock service that it is connected to. */
@@ -31,9 +33,6 @@ export interface PairedOptions extends Timing {
 }
 
 export const QUIET_CALLS_PER_SECOND = 20;
-
-/** The unmeasured load before the first round lasts this many times `warmUpMs`. */
-const RAMP_UP_FACTOR = 4;
 
 /** Starts a load generator with one client, and adds a function that stops it to `cleanups`. */
 export async function connectLoad(
@@ -71,11 +70,7 @@ export async function measureInTurns(
   { workers: loads, repeats, warmUpMs, measureMs }: PairedOptions,
   pace: { readonly intervalMs?: number } = {},
 ): Promise<readonly Row[]> {
-  for (const { name, load } of contenders) {
-    context.log(`warming up ${name} …`);
-    const rampUp = { workers: Math.min(64, Math.max(...loads)), warmUpMs: 0, measureMs: RAMP_UP_FACTOR * warmUpMs };
-    await load.run({ type: 'cycles', prefix: freshPrefix('warm-up'), ...rampUp });
-  }
+  for (const { name, load } of contenders) await rampUp(context, name, load, { workers: loads, warmUpMs });
   const cells = loads.flatMap((workers) =>
     contenders.map((contender): readonly [Contender, Row] => [
       contender,
@@ -132,7 +127,7 @@ export function throughputTable(title: string, baseline: string, rows: readonly 
       formatCount(countErrors(row.samples)),
     ]),
     notes: [
-      `One client process and a closed loop. Medians of ${timing.repeats} rounds of ${timing.measureMs / 1000} s, in which the calls take turns. A ratio is the median of the ratios within each round, and the range shows the smallest and the largest. CPU time is per cycle, and that of all servers together.`,
+      `One client process and a closed loop. Medians of ${timing.repeats} rounds of ${timing.measureMs / 1000} s, in which the calls take turns. ${RAMP_UP_METHOD} A ratio is the median of the ratios within each round, and the range shows the smallest and the largest. CPU time is per cycle, and that of all servers together.`,
     ],
   };
 }

@@ -6,6 +6,7 @@ import type { Table } from '../report/report.ts';
 import type { RunningSystem } from '../systems/system.ts';
 import { CONNECTIONS, type Context, freshPrefix, SESSION_TTL_MS, type Timing } from './context.ts';
 import { countErrors, cpuPerThousand, largestRss, measure, medianOf, type Sample } from './measure.ts';
+import { RAMP_UP_METHOD, rampUp } from './ramp-up.ts';
 
 export interface W1Options extends Timing {
   readonly workers: readonly number[];
@@ -46,7 +47,7 @@ export async function runW1(
         ttlMs: SESSION_TTL_MS,
       });
     }
-    for (const [system, load] of loads) await rampUp(context, system, load);
+    for (const [system, load] of loads) await rampUp(context, system.name, load, options);
     for (let repeat = 1; repeat <= options.repeats; repeat++) {
       for (const workers of options.workers) {
         for (const [system, load] of loads) {
@@ -74,24 +75,6 @@ export async function runW1(
     await Promise.all([...loads.values()].map((load) => load.stop()));
   }
   return [...cells.values()].sort((a, b) => a.workers - b.workers);
-}
-
-const RAMP_UP_WORKERS = 64;
-const RAMP_UP_MS = 10_000;
-
-/**
- * Runs unmeasured load to warm up the JIT compilers of the servers and the load generator. Uncompiled code is several
- * times slower, and would distort the first samples.
- */
-async function rampUp(context: Context, system: RunningSystem, load: LoadGenerator): Promise<void> {
-  context.log(`warming up ${system.name} …`);
-  await load.run({
-    type: 'cycles',
-    prefix: freshPrefix('warm-up'),
-    workers: RAMP_UP_WORKERS,
-    warmUpMs: 0,
-    measureMs: RAMP_UP_MS,
-  });
 }
 
 export function errorText(errors: Readonly<Record<string, number>>): string {
@@ -139,7 +122,7 @@ export function w1Tables(cells: readonly W1Cell[], options: W1Options): readonly
         ];
       }),
       notes: [
-        `Medians of ${options.repeats} interleaved repeats of ${options.measureMs / 1000} s over ${options.connections ?? CONNECTIONS} connections; max is the largest of all repeats; spread is (largest − smallest) / median of cycles/s. Before the first, ${RAMP_UP_MS / 1000} s of load at ${RAMP_UP_WORKERS} workers were not measured. ${loop}`,
+        `Medians of ${options.repeats} interleaved repeats of ${options.measureMs / 1000} s over ${options.connections ?? CONNECTIONS} connections; max is the largest of all repeats; spread is (largest − smallest) / median of cycles/s. ${RAMP_UP_METHOD} ${loop}`,
       ],
     },
     {

@@ -1,0 +1,39 @@
+import type { LoadGenerator } from '../load/load-generator.ts';
+import { median } from '../measure/statistics.ts';
+import { formatCount } from '../report/format.ts';
+import { type Context, freshPrefix } from './context.ts';
+
+const COMPARED_PERIODS = 5;
+const MAX_PERIODS = 60;
+const MAX_RISE = 1.02;
+
+export const RAMP_UP_METHOD = 'Before the first, each row ran until its rate had stopped rising.';
+
+/**
+ * Runs unmeasured load until its rate is level, for each number of workers. The JIT compilers of the systems need very
+ * different times, and uncompiled code is several times slower. Throws if a rate keeps rising.
+ */
+export async function rampUp(
+  context: Pick<Context, 'log'>,
+  name: string,
+  load: Pick<LoadGenerator, 'run'>,
+  options: { readonly workers: readonly number[]; readonly warmUpMs: number },
+): Promise<void> {
+  context.log(`warming up ${name} …`);
+  // The highest load compiles most of the code soonest.
+  for (const workers of options.workers.toSorted((one, other) => other - one)) {
+    const period = { type: 'cycles', workers, warmUpMs: 0, measureMs: options.warmUpMs } as const;
+    const rates: number[] = [];
+    while (!isLevel(rates)) {
+      if (rates.length === MAX_PERIODS) throw new Error(`the rate of ${name} is still rising: raise --warm-up`);
+      const { cycles, seconds } = await load.run({ ...period, prefix: freshPrefix('warm-up') });
+      rates.push(cycles / seconds);
+    }
+    context.log(`  workers ${workers}: ${rates.map((rate) => formatCount(rate)).join(' ')} cycles/s`);
+  }
+}
+
+function isLevel(rates: readonly number[]): boolean {
+  const before = rates.slice(-2 * COMPARED_PERIODS, -COMPARED_PERIODS);
+  return before.length === COMPARED_PERIODS && median(rates.slice(-COMPARED_PERIODS)) <= MAX_RISE * median(before);
+}
