@@ -27,7 +27,7 @@ jobs:
           node-version: 24
           package-manager-cache: false
       - id: pages
-        uses: actions/configure-pages@v6
+        uses: actions/configure-pages@45bfe0192ca1faeb007ade9deae92b16b8254a0d # v6.0.0
       - run: npm run docs -- --check
         env:
           SITE_BASE: ${{ steps.pages.outputs.base_path }}

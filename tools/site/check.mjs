@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { chromium } from 'playwright-core';
 import { findClipped } from './clipping.mjs';
+import { repository } from './pages.mjs';
 import { serve } from './serve.mjs';
 
 /** What readers search for, and the section that answers it. */
@@ -77,6 +78,9 @@ const EXACT_QUESTIONS = {
   'cancel waiting for a lock': 'guides/locks.html#cancel-waiting',
   'force unlock': 'operate/inspecting.html#how-do-i-force',
   watchdog: 'start/faq.html#do-i-need-a-watchdog',
+  'is it production ready': 'start/faq.html#is-lockd-ready',
+  'docker image': 'start/faq.html#is-there-a-docker-image',
+  'report a bug': 'start/faq.html#how-do-i-report',
   'batch progress': 'guides/batches.html#follow-the-progress',
 };
 const MAIN_PAGES = { home: '', guide: 'guides/schedules.html', embed: 'api/lockd.html', questions: 'start/faq.html' };
@@ -161,6 +165,30 @@ await test('the main pages also show all their content once their scripts have a
     assert.deepEqual(await clippedAtBothWidths(tab), []);
     await tab.close();
   }
+});
+
+await test('the first screen shows how to install lockd', async () => {
+  for (const viewport of [DESKTOP, PHONE]) {
+    const tab = await browser.newPage({ viewport });
+    await tab.goto(home);
+    const { y, height } = await tab.locator('pre', { hasText: 'npm run pack' }).boundingBox();
+    assert.ok(y + height <= viewport.height, `it ends at ${y + height} of ${viewport.height} px`);
+    await tab.close();
+  }
+});
+
+await test('the pages link to the repository if the build knows it, and otherwise to none', async () => {
+  const tab = await browser.newPage({ viewport: DESKTOP });
+  for (const page of ['', 'start/install.html', 'start/faq.html', 'project/SECURITY.html']) {
+    await tab.goto(home + page);
+    for (const name of ['GitHub', 'this repository']) {
+      const links = await tab
+        .getByRole('link', { name, exact: true })
+        .evaluateAll((all) => all.map(({ href }) => href));
+      assert.deepEqual([...new Set(links)], repository === undefined ? [] : [repository], `${name} on /${page}`);
+    }
+  }
+  await tab.close();
 });
 
 await test('the check detects a clipped table, program, paragraph and image', async () => {

@@ -10,6 +10,18 @@ const LINK = /(?<mark>!?)\[(?<text>[^\]]*)\]\((?!\w+:)(?<target>[^)\s#]+)(?<head
 const INTERNAL =
   /^(?:docs\/internals\/|docs\/api\/service|packages\/raft\/|bench\/README|ARCHITECTURE|CONTRIBUTING|STYLE)/;
 
+const { GITHUB_SERVER_URL = 'https://github.com', GITHUB_REPOSITORY } = process.env;
+/** The repository's address. Only a build on GitHub knows it. */
+export const repository = GITHUB_REPOSITORY ? `${GITHUB_SERVER_URL}/${GITHUB_REPOSITORY}` : undefined;
+
+/** The pages are written for readers in the repository. On the site, their references to it become links. */
+function withRepository(text) {
+  if (repository === undefined) return text;
+  return text
+    .replaceAll(/(?<=(?:of|in|open) )this repository/g, `[$&](${repository})`)
+    .replaceAll('https://HOST/PATH/lockd', repository);
+}
+
 const read = (path) => readFileSync(join(ROOT, path), 'utf8');
 
 /** The path in the repository that a link leads to. A folder stands for its README. */
@@ -50,7 +62,7 @@ export function writePages(folder) {
     const file = join(folder, routeOf(path));
     mkdirSync(dirname(file), { recursive: true });
     const settings = INTERNAL.test(path) ? '---\nsearch: false\n---\n\n' : '';
-    writeFileSync(file, settings + (path.endsWith('.md') ? relinked(path) : listing(path)));
+    writeFileSync(file, settings + (path.endsWith('.md') ? withRepository(relinked(path)) : listing(path)));
   }
 }
 
