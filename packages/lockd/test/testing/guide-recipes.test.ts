@@ -142,12 +142,14 @@ test('the recipe for parallel work keeps the lock until its last branch has ende
   expect([events, await result]).toEqual([['saved', 'next holder'], 'Error: failed']);
 });
 
-test('the Express recipe runs one request for a seat at a time', async () => {
+test('the Express recipe runs one request for a seat at a time, however its ID is spelled', async () => {
   await using cluster = await testCluster();
   const events: unknown[] = [];
   const save = () => (events.push('start'), cluster.sleep(100).then(() => events.push('end')));
   const post = (_: string, route: (...args: unknown[]) => void) =>
-    [1, 2].map(() => route({ params: { id: 7 } }, { sendStatus() {} }, (error: unknown) => events.push(error)));
+    ['7', '07', 'seven'].map((id) =>
+      route({ params: { id } }, { sendStatus() {} }, (error: unknown) => events.push(error)),
+    );
   await run("app.post('/seats/:id', (request, response, next)", {
     locks: await cluster.connect(),
     app: { post },
@@ -308,6 +310,37 @@ describe.each(['Europe/London', 'Europe/Berlin', 'Asia/Kolkata', 'Australia/Sydn
         expect(charges.slice(1)).toEqual([1, 1, 1]);
       },
     );
+  },
+);
+
+test.each([
+  ['Europe/London', '0 0 1 * *'],
+  ['America/New_York', '0 19 L * *'],
+  ['America/New_York', '0 20 28 * *'],
+])(
+  'the switch of the month key makes up a run that has skipped customers, in %s at "%s"',
+  async (timeZone, pattern) => {
+    await using cluster = await testCluster({ startDate: '2027-02-10T00:00:00Z' });
+    const locks = await cluster.connect();
+    const billed: string[] = [];
+    let [step, keyOf, customers] = ['charge', (date: Date) => date.toISOString().slice(0, 7), ['old']];
+    const job = locks.schedule('billing', pattern, { timeZone }, ({ each, scheduledAt }) =>
+      each(step, customers, { id: String, key: keyOf(scheduledAt), keep: '62d' }, (customer) => billed.push(customer)),
+    );
+    const nextRun = async () => {
+      await cluster.setDate(job.next as Date);
+      await cluster.advance('2s');
+      return billed.splice(0);
+    };
+    expect(await nextRun()).toEqual(['old']);
+    customers = ['old', 'new'];
+    expect(await nextRun()).toEqual(['new']);
+
+    [step, keyOf, customers] = ['charge-v2', monthIn(timeZone), ['old']];
+    await cluster.advanceUntil(job.runNow());
+    expect(billed.splice(0)).toEqual(['old']);
+    customers = ['old', 'new'];
+    expect([await nextRun(), await nextRun()]).toEqual([customers, customers]);
   },
 );
 
