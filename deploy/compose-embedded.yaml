@@ -21,7 +21,7 @@ x-replica: &replica
   # SIGTERM must reach Node.js. A shell or `npm start` may not pass it on.
   command: [node, server.js]
   restart: unless-stopped
-  # The handlers of docs/guides/shutdown.md take up to 15 s. This leaves room for a longer `drain`.
+  # The handlers of docs/guides/shutdown.md take up to 15 s, and NestJS needs 30 s.
   stop_grace_period: 30s
   environment:
     LOCKD_PEERS: shop-1,shop-2,shop-3

@@ -16,7 +16,7 @@ x-app: &app
   # lockd writes only to the volume. Remove this line if your application writes elsewhere.
   read_only: true
   restart: unless-stopped
-  # The handlers of docs/guides/shutdown.md take up to 15 s. This leaves room for a longer `drain`.
+  # The handlers of docs/guides/shutdown.md take up to 15 s, and NestJS needs 30 s.
   stop_grace_period: 30s
   volumes: ["locks:/state"]
   environment:

@@ -19,7 +19,9 @@ describe('CLI flags in the manual', () => {
   const flags = found(definitions, /--[a-z][a-z-]+/g);
   const flagsOfOthers = [
     '--access',
+    '--address',
     '--cacert',
+    '--close-grace-delay',
     '--create-home',
     '--disable-warning',
     '--entrypoint',
@@ -36,8 +38,10 @@ describe('CLI flags in the manual', () => {
     '--network',
     '--no-install',
     '--now',
+    '--omit',
     '--patch',
     '--permission',
+    '--plugin-timeout',
     '--replicas',
     '--require',
     '--rm',

@@ -43,8 +43,25 @@ afterAll(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
 async function install(example: string, ...libraries: string[]): Promise<string> {
   const cwd = join(mkdtempSync(join(folder, 'project-')), example);
   cpSync(join(EXAMPLES, example), cwd, { recursive: true });
+  if (example === 'nestjs') addVariables(cwd);
   await execute('npm', ['install', '--no-audit', '--no-fund', '--include=dev', installable, ...libraries], { cwd });
   return cwd;
+}
+
+/** Gives the NestJS example the variables that the one for Next.js has, through which these tests control it. */
+function addVariables(cwd: string): void {
+  const call = "await fetch([process.env.WORK_URL, what].join('/'), { method: 'POST', signal });";
+  for (const [file, shown, replacement] of [
+    ['app.module.ts', 'LOCKD_SECRET', '$&, port: process.env.LOCKS_PORT, dataDir: process.env.LOCKD_DATA_DIR'],
+    ['app.module.ts', 'handover:', 'drain: Number(process.env.DRAIN_MS ?? 3000), $&'],
+    ['work.ts', '{ token }', '{ token, signal }'],
+    ['work.ts', '\n}', `\nif (process.env.WORK_URL) ${call}$&`],
+  ] as const) {
+    const path = join(cwd, 'src', file);
+    const text = readFileSync(path, 'utf8');
+    expect(text).toContain(shown);
+    writeFileSync(path, text.replace(shown, replacement));
+  }
 }
 
 /** Builds an example. `LOCKD_PEERS` is not set, so the build fails if it calls `embed`. */

@@ -5,22 +5,13 @@ import { OrdersController } from './orders.controller.js';
 import { ReportsService } from './reports.service.js';
 
 async function openLocks() {
-  const locks = await embed({
-    peers: process.env.LOCKD_PEERS,
-    secret: process.env.LOCKD_SECRET,
-    minVoters: 3,
-    port: process.env.LOCKS_PORT,
-    dataDir: process.env.LOCKD_DATA_DIR,
-    releaseTimeout: '2s',
-  });
+  const locks = await embed({ peers: process.env.LOCKD_PEERS, secret: process.env.LOCKD_SECRET });
   await locks.cluster.settled();
   return locks;
 }
 
 @Module({
-  imports: [
-    LockdModule.forRootAsync({ useFactory: openLocks, drain: Number(process.env.DRAIN_MS ?? 3000), handover: '8s' }),
-  ],
+  imports: [LockdModule.forRootAsync({ useFactory: openLocks, handover: '8s' })],
   controllers: [OrdersController],
   providers: [ReportsService],
 })
