@@ -144,6 +144,13 @@ async function untilHealthy(instances) {
   });
 }
 
+/** Returns a function that lists the warnings about peers from now on. Call it before a start: a slow one may cause some. */
+function watchPeerWarnings(instances) {
+  const seen = instances.map(({ log }) => log.length);
+  return () =>
+    instances.flatMap(({ log }, index) => log.slice(seen[index])).filter(({ level, peer }) => level >= WARN && peer);
+}
+
 /** Lets a tick succeed and another one fail, and checks their traces, those of the requests, and the log. */
 async function checkTelemetry(instances) {
   const spans = async () => (await Promise.all(instances.map((instance) => instance.ask('spans')))).flat();
@@ -239,22 +246,22 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     await customers.progress();
     await checkTelemetry(instances);
 
-    const originals = [...instances];
     for (const index of [0, 1, 2]) {
+      const warningsOfStop = watchPeerWarnings(instances);
       expect(await instances[index].shutDown()).toBe(0);
       if (index === 0) await eventually('a long absence', () => instances[1].stdout.includes('waiting for a peer'));
+      await customers.progress();
+      expect(warningsOfStop()).toEqual([]);
       instances[index] = start(index);
       await untilHealthy(instances);
       await customers.progress();
     }
-    const peerWarnings = () =>
-      [...originals, ...instances].flatMap(({ log }) => log).filter(({ level, peer }) => level >= WARN && peer);
-    expect(peerWarnings()).toEqual([]);
 
+    const warningsOfCrash = watchPeerWarnings(instances);
     await instances[0].ask({ signal: 'SIGKILL', before: 'COMMIT', after: 'INSERT' });
     await instances[0].exited;
     await customers.progress();
-    expect(peerWarnings()).not.toEqual([]);
+    expect(warningsOfCrash()).not.toEqual([]);
     instances[0] = start(0);
 
     // The first holder is paused before its guard, and the second between its read and its write.
@@ -286,10 +293,12 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     ['last', 'const service ='],
   ])('plugins that are registered %s close after the open request and the running item', async ([order, line]) => {
     const instance = await startWithPlugins(line);
-    const late = instance.request('POST', `/late/${order}`);
+    const late = fetch(`http://127.0.0.1:${instance.port + 3}/late/${order}`, { method: 'POST' });
     await instance.event('request-open', WAIT_MS);
     expect(await instance.shutDown()).toBe(0);
-    expect(await late).toEqual({ status: 200, text: '{"balance":1}' });
+    const response = await late;
+    expect([response.status, await response.text()]).toEqual([200, '{"balance":1}']);
+    expect(response.headers.get('connection')).toBe('close');
     expect(instance.events).toEqual(['item-started', 'request-open', 'item-finished', 'plugin-closed']);
   });
 
