@@ -8,18 +8,20 @@ import { createRequire } from 'node:module';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
+import { json, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { execute } from '../../scripts/installs/execute.mjs';
 import { binary, write } from '../../scripts/installs/programs.mjs';
 import { root } from '../../scripts/lib/root.mjs';
-import { firstUnlessFull, jsonLines, reservePorts, Subprocess } from '../../tools/testkit/index.js';
+import { firstUnlessFull, jsonLines, lockd, reservePorts, Subprocess } from '../../tools/testkit/index.js';
 import { installable } from './archive.ts';
+import { fastifyStartFlags, GUIDE_PROGRAMS } from './framework-shutdown/guide-programs.mjs';
 import { TYPED_PROGRAMS } from './framework-shutdown/typed-programs.mjs';
 
 const HOST = '127.0.0.1';
+const SECRET = 's'.repeat(32);
 const FULL = { tags: 'full' };
 const tenTimes = (event) => Array(10).fill(event);
 const IN_ORDER = [...tenTimes('charged'), 'lockd-closing', ...tenTimes('stored'), 'lockd-closed', 'pool-closed'];
@@ -29,12 +31,13 @@ const COMPILER_FLAGS =
   '--strict --skipLibCheck --module nodenext --target es2023 --isolatedModules --experimentalDecorators --emitDecoratorMetadata';
 
 class Application extends Subprocess {
-  constructor({ folder, framework, nodeFlags }, settings) {
-    const file = settings.isByHand ? `${framework}-by-hand.cjs` : `${framework}.cjs`;
-    super(process.execPath, [...nodeFlags, file, JSON.stringify(settings)], {
-      cwd: folder,
-      env: { HOME: settings.dataDir },
-    });
+  constructor({ folder, framework, nodeFlags }, args, settings) {
+    const dataDir = mkdtempSync(join(folder, 'data-'));
+    const env = {
+      ...{ HOME: dataDir, PGHOST: dataDir, SETTINGS: JSON.stringify({ ...settings, dataDir }) },
+      ...{ HOST, PORT: settings.port, LOCKD_PEERS: settings.peers, LOCKD_SECRET: settings.peers && SECRET },
+    };
+    super(process.execPath, [...nodeFlags, ...args], { cwd: folder, env });
     this.port = settings.port;
     // NestJS raises the signal again after its hooks.
     this.orderlyEnd = framework === 'nestjs' ? 'SIGTERM' : 0;
@@ -46,15 +49,23 @@ class Application extends Subprocess {
     return jsonLines(this.stdout).flatMap(({ event }) => event ?? []);
   }
 
+  get chargedIds() {
+    return jsonLines(this.stdout).flatMap(({ event, id }) => (event === 'charged' ? id : []));
+  }
+
+  untilBatchRuns() {
+    return this.until('ten running items', () => this.chargedIds.length === 10);
+  }
+
   /** Starts a request on a keep-alive connection. */
-  open(name) {
-    const headers = { 'content-type': 'application/octet-stream' };
-    const sent = request({ host: HOST, port: this.port, method: 'POST', path: `/${name}`, headers, agent: this.agent });
+  open(path, type = 'application/octet-stream') {
+    const headers = { 'content-type': type };
+    const sent = request({ host: HOST, port: this.port, method: 'POST', path, headers, agent: this.agent });
     return { sent, response: once(sent, 'response').then(([response]) => response) };
   }
 
   post(name) {
-    const { sent, response } = this.open(name);
+    const { sent, response } = this.open(`/cases/${name}`);
     sent.end();
     return response;
   }
@@ -68,8 +79,8 @@ class Application extends Subprocess {
 async function expectOrderlyEnd(app) {
   expect((await app.ended()) ?? app.child.signalCode).toBe(app.orderlyEnd);
   expect(app.events.filter((event) => IN_ORDER.includes(event)).slice(0, IN_ORDER.length)).toEqual(IN_ORDER);
-  // That warning is about the container in which the test may run.
-  expect(app.stdout).not.toMatch(/"LOCKD_(?!NO_VOLUME)/);
+  // The test may run in a container, and it keeps the batch running beyond its next tick.
+  expect(app.stdout).not.toMatch(/"LOCKD_(?!NO_VOLUME|SCHEDULE_LONG_RUN)/);
 }
 
 function expectBeforeClosing(app, event) {
@@ -87,9 +98,9 @@ function useProject(framework, isNewest, libraries) {
       return execute(binary(project.folder, 'tsc'), args, project.folder);
     },
     async start(settings) {
-      const dataDir = mkdtempSync(join(project.folder, 'data-'));
-      const app = new Application(project, { ...settings, dataDir, port: await reservePorts(3) });
-      await app.until('ten running items', () => app.events.filter((event) => event === 'charged').length === 10);
+      const file = settings.isByHand ? `${framework}-by-hand.cjs` : `${framework}.cjs`;
+      const app = new Application(project, [file], { ...settings, port: await reservePorts(3) });
+      await app.untilBatchRuns();
       return app;
     },
   };
@@ -98,6 +109,8 @@ function useProject(framework, isNewest, libraries) {
     cpSync(join(import.meta.dirname, 'framework-shutdown'), project.folder, { recursive: true });
     const packages = [installable, 'typescript@5', '@types/node@20', ...libraries];
     await execute('npm', ['install', '--no-audit', '--ignore-scripts', ...packages], project.folder);
+    // The tests `web-service` and `frameworks` check the types of these programs.
+    await project.compile(GUIDE_PROGRAMS[framework](), '--noCheck');
   });
   afterAll(() => rmSync(project.folder, { recursive: true, force: true }));
   return project;
@@ -134,33 +147,76 @@ async function sendOverWebSocket(port) {
   socket.send('{"event":"message"}');
 }
 
-function testConnections(start) {
-  test('an open request gets its lock, and its idle keep-alive connection ends', async () => {
-    const app = await start();
-    const response = app.post('late');
-    await app.terminateAfter('late');
-    expect(await text(await response)).toBe('ok');
-    await expectOrderlyEnd(app);
-    expect(app.stdout).not.toContain('requestDrain');
-  });
-
-  test('a busy keep-alive connection ends, and none of its locks is refused', FULL, async () => {
-    const app = await start();
-    let response = app.post('late');
-    await app.terminateAfter('late');
-    await app.until('the connection to end', async () => {
-      if ((await response)?.statusCode !== 200) return true;
-      expect(await text(await response)).toBe('ok');
-      response = app.post('late').catch(() => undefined);
-      return false;
+/** Sends one request after the other until a connection fails. Resolves to the different answers. */
+async function keepRequesting(app) {
+  const answers = new Set();
+  for (;;) {
+    const response = await app.post('quick').catch(({ code }) => {
+      expect(code).toMatch(/^(?:ECONNREFUSED|ECONNRESET|EPIPE)$/);
     });
-    await expectOrderlyEnd(app);
-  });
+    if (response === undefined) return [...answers];
+    const body = await text(response);
+    answers.add(response.statusCode < 300 ? body : response.statusCode);
+  }
+}
 
+/** Starts a whole application as the only voter, and then the instance that will replace it. */
+async function startWithSuccessor(project, args, settings) {
+  const port = await reservePorts(103);
+  const peers = `${HOST}:${port + 1},${HOST}:${port + 2}`;
+  const app = new Application(project, args, { ...settings, gateway: 'ws', port, peers });
+  await app.event('listening');
+  expect(await lockd('init', '--force', '--peers', peers, '--secret', SECRET)).toMatchObject({ code: 0 });
+  await app.untilBatchRuns();
+  const successor = new Application(project, ['successor.cjs'], { port: port + 1, peers });
+  await successor.event('ready');
+  return { app, successor };
+}
+
+async function startQuery(app) {
+  const { sent, response } = app.open('/graphql', 'application/json');
+  sent.end('{"query":"{ late }"}');
+  await app.event('query');
+  return { result: response.then(json) };
+}
+
+async function expectDeployToLoseNothing(project, args, settings = {}) {
+  const { app, successor } = await startWithSuccessor(project, args, settings);
+  const responses = ['late', 'download', 'stream'].map((name) => app.post(name));
+  const query = settings.hasApollo ? await startQuery(app) : undefined;
+  await sendOverWebSocket(app.port);
+  await text(await app.post('quick'));
+  const traffic = keepRequesting(app);
+  await app.terminateAfter('late', 'download', 'stream', 'message-ok', 'queue-ok');
+
+  const [late, download, stream] = await Promise.all(responses.map((response) => response.then(text)));
+  expect.soft([late, download.length, stream]).toEqual(['ok', 30e6, '\nend']);
+  if (query) expect.soft(await query.result).toEqual({ data: { late: 'ok' } });
+  if (project.framework === 'fastify') expect.soft((await responses[0]).headers.connection).toBe('close');
+  // Only the plugin ends the connection of a pending response, so NestJS on Fastify can refuse its next request.
+  const allowed = settings.adapter === 'fastify' ? ['ok', 503] : ['ok'];
+  expect.soft((await traffic).filter((answer) => !allowed.includes(answer))).toEqual([]);
+  // Apollo would wait 10 s for the idle connections. Without it, lockd must end them.
+  if (settings.hasApollo) app.agent.destroy();
+
+  await app.ended();
+  const messages = app.events.filter((event) => /^(?:queue-(?!ok)|slow-message)/.test(event));
+  expect.soft(messages).toEqual(['slow-message-ok', 'slow-message-ok']);
+  await expectOrderlyEnd(app);
+  expectBeforeClosing(app, 'leaving');
+  expectBeforeClosing(app, 'disconnected');
+
+  successor.child.kill('SIGUSR2');
+  await successor.event('granted');
+  await successor.event('batch-finished');
+  expect([...app.chargedIds, ...successor.chargedIds].toSorted((a, b) => a - b)).toEqual([...Array(30).keys()]);
+}
+
+function testRequestDrain(start) {
   test('after requestDrain, the client closes with a warning, and no request is cut', async () => {
     const app = await start({ requestDrain: '500ms' });
     const [held, tooLate, download, stream] = ['held', 'too-late', 'download', 'stream'].map((name) => app.post(name));
-    const upload = app.open('upload');
+    const upload = app.open('/cases/upload');
     upload.sent.write('first ');
     await app.terminateAfter('holding', 'too-late', 'download', 'stream', 'upload');
     await app.event('lockd-closed');
@@ -174,24 +230,37 @@ function testConnections(start) {
     expect(app.events).not.toContain('pool-closed');
     app.agent.destroy();
     await expectOrderlyEnd(app);
-    expect(app.stdout).toContain('`requestDrain` (500 ms) has passed');
-  });
-
-  test('a WebSocket disconnects before the client closes', FULL, async () => {
-    const app = await start({ gateway: 'ws' });
-    await sendOverWebSocket(app.port);
-    await app.terminateAfter('message-ok');
-    await expectOrderlyEnd(app);
-    expectBeforeClosing(app, 'disconnected');
+    expect(app.stdout).toContain(
+      '`requestDrain` (500 ms) has passed, although HTTP requests or streams are still open.',
+    );
   });
 }
 
 describe.each(firstUnlessFull([5, 4]))('Fastify %i', (major) => {
-  const websocket = `@fastify/websocket@${{ 4: 10, 5: 11 }[major]}`;
-  const project = useProject('fastify', major === 5, [`fastify@${major}`, websocket]);
+  const plugins = { 4: ['websocket@10', 'postgres@5'], 5: ['websocket@11', 'postgres@6'] }[major];
+  const project = useProject('fastify', major === 5, [
+    `fastify@${major}`,
+    'pg@8',
+    ...plugins.map((name) => `@fastify/${name}`),
+  ]);
   testTypes(project);
   testShutdownByHand(project);
-  testConnections((settings) => project.start(settings));
+  testRequestDrain((settings) => project.start(settings));
+
+  test("the guide's application loses nothing in a deploy, with every kind of work at once", async () => {
+    await expectDeployToLoseNothing(project, ['guide-fastify.mjs']);
+  });
+
+  test.runIf(major === 5)("it also loses nothing under `fastify start`, with the guide's flags", FULL, async () => {
+    await execute('npm', ['install', '--no-audit', '--ignore-scripts', 'fastify-cli@8'], project.folder);
+    const flags = [...fastifyStartFlags(), '--address', HOST, '--log-level', 'warn'];
+    await expectDeployToLoseNothing(project, [
+      'node_modules/fastify-cli/cli.js',
+      'start',
+      ...flags,
+      'guide-plugin.mjs',
+    ]);
+  });
 
   test('a WebSocket also disconnects first if its plugin is registered before lockd', async () => {
     const app = await project.start({ isLockdLast: true });
@@ -211,7 +280,7 @@ describe.each(firstUnlessFull([5, 4]))('Fastify %i', (major) => {
   test('an open HTTP/2 request gets its lock', FULL, async () => {
     const app = await project.start({ http2: true });
     const session = connectHttp2(`http://${HOST}:${app.port}`);
-    const body = text(session.request({ ':method': 'POST', ':path': '/late' }).end());
+    const body = text(session.request({ ':method': 'POST', ':path': '/cases/late' }).end());
     await app.terminateAfter('late');
     expect(await body).toBe('ok');
     session.close();
@@ -230,14 +299,25 @@ async function expectMicroserviceToStopFirst(app) {
 
 describe.each(firstUnlessFull([12, 11, 10]))('NestJS %i', (major) => {
   const parts = NEST_PARTS.split(' ').map((name) => `@nestjs/${name}@${major}`);
-  const project = useProject('nestjs', major === 12, [...parts, 'socket.io-client@4']);
+  const apollo = [
+    ...['graphql@16', `@nestjs/graphql@${major + 2}`, `@nestjs/apollo@${major + 2}`],
+    ...(major === 10
+      ? ['@apollo/server@4', '@as-integrations/fastify@2']
+      : ['@apollo/server@5', '@as-integrations/fastify@3', '@as-integrations/express5@1']),
+  ];
+  const project = useProject('nestjs', major === 12, [...parts, ...apollo, 'socket.io-client@4']);
   testTypes(project);
   // That guide was for NestJS 12.
   if (major === 12) testShutdownByHand(project);
 
   describe.each(['express', 'fastify'])('on %s', (adapter) => {
     const start = (settings) => project.start({ adapter, ...settings });
-    testConnections(start);
+    testRequestDrain(start);
+
+    // Apollo closes the server itself, before the hooks of lockd.
+    test.each(['with', 'without'])("the guide's application loses nothing in a deploy, %s Apollo", async (word) => {
+      await expectDeployToLoseNothing(project, ['guide-main.mjs'], { adapter, hasApollo: word === 'with' });
+    });
 
     test('Socket.IO disconnects first, and its wait for an event stream ends at requestDrain', FULL, async () => {
       const app = await start({ gateway: 'socket.io', requestDrain: '500ms' });
@@ -272,7 +352,9 @@ describe.each(firstUnlessFull([12, 11, 10]))('NestJS %i', (major) => {
   });
 
   test.runIf(major >= 11)("the reference's recipe closes a microservice, the client, and the pools", FULL, async () => {
-    const [, recipe] = /^```ts\n(.*?)^```/ms.exec(readFileSync(join(root, 'docs/reference/frameworks.md'), 'utf8'));
+    const [, recipe] = /^```ts\n\/\/ src\/root.module.ts\n(.*?)^```/ms.exec(
+      readFileSync(join(root, 'docs/reference/frameworks.md'), 'utf8'),
+    );
     await project.compile({ 'root.module.cts': recipe.replace('module.js', 'module.cjs') }, '--noImplicitAny', 'false');
     await expectMicroserviceToStopFirst(await project.start({ microservice: 'alone' }));
   });

@@ -25,7 +25,7 @@ class Routes {
 }
 Req()(Routes.prototype, 'post', 0);
 Res()(Routes.prototype, 'post', 1);
-decorate(Routes, 'post', Post(':name'));
+decorate(Routes, 'post', Post('cases/:name'));
 if (microservice) decorate(Routes, 'message', require('@nestjs/microservices').EventPattern('message'));
 Controller()(Routes);
 
@@ -39,7 +39,8 @@ class Gateway {
   }
 }
 if (gateway) {
-  const { SubscribeMessage, WebSocketGateway } = require('@nestjs/websockets');
+  const { SubscribeMessage, WebSocketGateway, WebSocketServer } = require('@nestjs/websockets');
+  WebSocketServer()(Gateway.prototype, 'server');
   decorate(Gateway, 'message', SubscribeMessage('message'));
   WebSocketGateway(...(hasOwnPort ? [port + 2, { host: '127.0.0.1' }] : []))(Gateway);
 }
@@ -51,5 +52,8 @@ const lockd =
     : [LockdModule.forRootAsync({ useFactory: work.openLocks, ...work.limits })];
 
 exports.AppModule = moduleOf({ imports: [pool(), ...lockd, pool()], controllers: [Routes], providers: [Gateway] });
+exports.Gateway = Gateway;
+exports.Routes = Routes;
+exports.pool = pool;
 exports.moduleOf = moduleOf;
 exports.openLocks = work.openLocks;

@@ -8,7 +8,7 @@ async function main() {
   const locks = await work.openLocks();
   app.addHook('onClose', work.closePool);
   app.addContentTypeParser('*', async () => {});
-  app.post('/:name', (request, reply) => void work.respond(app.server, request.raw, reply.hijack().raw));
+  app.post('/cases/:name', (request, reply) => void work.respond(app.server, request.raw, reply.hijack().raw));
   async function shutDown() {
     await Promise.race([new Promise((done) => app.server.close(done)), sleep(work.limits.requestDrain)]);
     await locks.close({ drain: work.limits.drain });

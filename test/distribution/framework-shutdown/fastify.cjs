@@ -13,7 +13,7 @@ async function main() {
   await app.register(pool);
   if (hasWorker) await app.register(async (scope) => scope.addHook('preClose', work.onMessage));
   app.addContentTypeParser('*', async () => {});
-  app.post('/:name', (request, reply) => void work.respond(app.server, request.raw, reply.hijack().raw));
+  app.post('/cases/:name', (request, reply) => void work.respond(app.server, request.raw, reply.hijack().raw));
   app.get('/', { websocket: true }, (socket) => {
     socket.on('message', work.onMessage).on('close', () => work.report('disconnected'));
   });

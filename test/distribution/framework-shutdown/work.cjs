@@ -1,24 +1,35 @@
-// What both applications share: a client, pools, a batch and request handlers. Each effect prints an event.
+// What all applications share: a client, pools, a batch and request handlers. Each effect prints an event.
 const events = require('node:events');
 const { writeSync } = require('node:fs');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { embed } = require('lockd');
 
-const settings = JSON.parse(process.argv[2]);
+const settings = JSON.parse(process.env.SETTINGS);
+const place = { port: settings.port + 1, dataDir: settings.dataDir };
 /** Longer than any test, so that a shutdown which waits for a limit fails. */
 const NEVER_MS = 3_600_000;
 const limits = { requestDrain: settings.requestDrain ?? NEVER_MS, drain: NEVER_MS };
-const report = (event) => void writeSync(1, `${JSON.stringify({ event })}\n`);
+const report = (event, details) => void writeSync(1, `${JSON.stringify({ event, ...details })}\n`);
 process.removeAllListeners('warning').on('warning', ({ code }) => report(code));
 
 const stages = new events.EventEmitter();
-const [closing, closed] = ['closing', 'closed'].map((name) => events.once(stages, name));
+const [batchStarted, closing, closed] = ['item', 'closing', 'closed'].map((name) => events.once(stages, name));
+const streams = [];
 let locks;
 let arePoolsOpen = true;
 let lockCount = 0;
 
-async function openLocks() {
-  locks = await embed({ peers: 'this-machine', port: settings.port + 1, dataDir: settings.dataDir });
+const openLocks = async () => observe(await embed({ peers: 'this-machine', ...place }));
+
+/** Makes the client report its shutdown. */
+function observe(client) {
+  locks = client;
+  const leave = locks.cluster.leave.bind(locks.cluster);
+  function reportingLeave(options) {
+    report('leaving');
+    return leave(options);
+  }
+  Object.defineProperty(locks.cluster, 'leave', { value: reportingLeave });
   const close = locks.close.bind(locks);
   let closeCount = 0;
   async function reportingClose(options) {
@@ -38,15 +49,22 @@ async function closePool() {
   report('pool-closed');
 }
 
-/** The first ten items last into the drain, and then need the pools. */
+function query() {
+  if (!arePoolsOpen) throw Object.assign(new Error('the pool has closed'), { code: 'POOL_CLOSED' });
+  return 'ok';
+}
+
+/** Lasts into the drain, and then needs the pools. */
+async function item(id) {
+  report('charged', { id });
+  stages.emit('item');
+  await closing;
+  await sleep(settings.itemMs ?? 200);
+  query();
+  report('stored');
+}
+
 function startBatch() {
-  async function item() {
-    report('charged');
-    await closing;
-    await sleep(settings.itemMs ?? 200);
-    if (!arePoolsOpen) throw new Error('the pool has closed');
-    report('stored');
-  }
   const job = locks.schedule('billing', '0 3 1 1 *', ({ each }) =>
     each('charge', Array(100).keys(), { id: String, concurrency: 10 }, item),
   );
@@ -60,15 +78,22 @@ async function onMessage() {
   report(`message-${await takeLock()}`);
 }
 
-/** Responds on Node's own objects, which every adapter has. */
-async function respond(server, request, response) {
-  async function intoShutdown() {
-    while (server.listening) await sleep(20);
-    // Outlast the time that disconnect handlers get.
-    await sleep(300);
-  }
+/** Outlasts the time that disconnect handlers get. */
+const outlastDisconnects = () => sleep(300);
+
+async function intoShutdown(server) {
+  while (server.listening) await sleep(20);
+  await outlastDisconnects();
+}
+
+function endStreams() {
+  for (const response of streams.splice(0)) response.end('end');
+}
+
+function bodyFor(server, request, response) {
   const bodies = {
-    late: () => intoShutdown().then(() => takeLock()),
+    quick: () => takeLock(query),
+    late: () => intoShutdown(server).then(() => takeLock(query)),
     'too-late': () => closed.then(() => takeLock()),
     held: () =>
       takeLock(async ({ signal }) => {
@@ -77,12 +102,41 @@ async function respond(server, request, response) {
         return signal.aborted ? 'aborted' : 'ok';
       }),
     upload: async () => (await request.toArray()).join(''),
-    download: () => intoShutdown().then(() => Buffer.alloc(30e6)),
-    stream: () => new Promise(() => response.writeHead(200, { 'content-type': 'text/event-stream' }).write('\n')),
+    download: () => intoShutdown(server).then(() => Buffer.alloc(30e6)),
+    stream() {
+      response.writeHead(200, { 'content-type': 'text/event-stream' }).write('\n');
+      streams.push(response);
+      return new Promise(() => {});
+    },
   };
-  const name = request.url.slice(1);
+  const name = request.url.slice('/cases/'.length);
   report(name);
-  response.end(await bodies[name]());
+  return bodies[name]();
 }
 
-module.exports = { closePool, limits, NEVER_MS, onMessage, openLocks, report, respond, settings, startBatch };
+/** Responds on Node's own objects, which every adapter has. */
+async function respond(server, request, response) {
+  response.end(await bodyFor(server, request, response));
+}
+
+module.exports = {
+  batchStarted,
+  bodyFor,
+  closePool,
+  endStreams,
+  intoShutdown,
+  item,
+  limits,
+  NEVER_MS,
+  observe,
+  onMessage,
+  openLocks,
+  outlastDisconnects,
+  place,
+  query,
+  report,
+  respond,
+  settings,
+  startBatch,
+  takeLock,
+};
