@@ -13,8 +13,6 @@ export interface ProcessStat {
   readonly parent: number;
   readonly group: number;
   readonly session: number;
-  /** In clock ticks since boot. It distinguishes processes that have had the same ID. */
-  readonly startTime: number;
 }
 
 export async function processesOfProc(): Promise<readonly ProcessStat[]> {
@@ -38,9 +36,9 @@ export function processOfProc(pid: number): ProcessStat | undefined {
 }
 
 function parseStat(text: string): ProcessStat | undefined {
-  const match = /^(\d+) \((.*)\) (\S+) (\d+) (\d+) (\d+) (?:\S+ ){15}(\d+) /s.exec(text);
+  const match = /^(\d+) \((.*)\) (\S+) (\d+) (\d+) (\d+) /s.exec(text);
   if (match === null) return undefined;
-  const [, pid, command = '', state = '', parent, group, session, startTime] = match;
+  const [, pid, command = '', state = '', parent, group, session] = match;
   return {
     pid: Number(pid),
     command,
@@ -48,6 +46,5 @@ function parseStat(text: string): ProcessStat | undefined {
     parent: Number(parent),
     group: Number(group),
     session: Number(session),
-    startTime: Number(startTime),
   };
 }

@@ -11,6 +11,10 @@ import { Script } from './script.ts';
 
 const SIGNALS = [...FORWARDED, 'SIGTSTP', 'SIGCONT'] as const;
 
+// No test may suspend this process, even after its own mocks are gone, because the run would never end.
+const realKill = process.kill.bind(process);
+process.kill = (target, signal) => (target === process.pid && signal === 'SIGSTOP') || realKill(target, signal);
+
 let directory = '';
 let said = '';
 let ownListeners: readonly (readonly NodeJS.SignalsListener[])[] = [];
@@ -89,6 +93,41 @@ describe.runIf(process.platform === 'linux')("a script's step under timeout(1)",
     await ended;
     expect(said).toContain('canceled by SIGTERM. Sending SIGTERM');
     await script.logged('step TERM');
+    await script.finish('step');
+  });
+
+  /** Records the signals that suspend and resume. Those to this process are not sent. */
+  function watchJobControl(): string[] {
+    const events: string[] = [];
+    vi.spyOn(process, 'kill').mockImplementation((target, signal) => {
+      const event = target === process.pid ? 'self' : String(signal);
+      if (signal !== 0 && events.at(-1) !== event) events.push(event);
+      return target === process.pid || realKill(target, signal);
+    });
+    return events;
+  }
+
+  test.each([
+    ['a quick `fg`', ['SIGTSTP', 'SIGCONT'], ['SIGSTOP', 'SIGCONT']],
+    ['a quick `fg`, a second Ctrl-Z and `fg`', ['SIGTSTP', 'SIGCONT', 'SIGTSTP'], ['SIGSTOP', 'self', 'SIGCONT']],
+  ] as const)('runs on with lockd run after Ctrl-Z and %s', async (_, signals, expected) => {
+    const { script, ended } = await guard('timeout 1h ./worker step');
+    const events = watchJobControl();
+    for (const signal of signals) process.emit(signal, signal);
+    const before = events.length;
+    await until('the end of the search', () => events.slice(before).some((event) => event !== 'SIGSTOP'));
+    if (events.includes('self')) process.emit('SIGCONT', 'SIGCONT');
+    await script.finish('step');
+    expect([(await ended).exitCode, events]).toEqual([0, expected]);
+  });
+
+  test("gets no signal if it belongs to a later session with the command's ID", { tags: 'thorough' }, async () => {
+    const { script, loss, ended } = await guard('(timeout 1h ./worker step; :) &');
+    await until('the command to exit', () => said.includes('keep the lock'));
+    // Every process ID is in use now.
+    const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
+    loss.abort(new Error('lock "x" is lost'));
+    expect([(await ended).exitCode, kill.mock.calls.filter(([, signal]) => signal !== 0)]).toEqual([75, []]);
     await script.finish('step');
   });
 

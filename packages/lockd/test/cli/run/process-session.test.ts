@@ -6,18 +6,21 @@ import { realClock } from '../../../src/support/clock.ts';
 vi.mock('../../../src/cli/run/procfs.ts');
 
 function row(pid: number, parent: number, more: Partial<ProcessStat> = {}): ProcessStat {
-  return { pid, parent, group: pid, session: 10, state: 'S', command: 'sh', startTime: 1, ...more };
+  return { pid, parent, group: pid, session: 10, state: 'S', command: 'sh', ...more };
 }
 
 const LEADER = row(10, process.pid);
 let events: string[] = [];
+let isIdTaken = false;
 
 beforeEach(() => {
   events = [];
+  isIdTaken = false;
   vi.spyOn(realClock, 'nowMs').mockReturnValue(0);
   vi.spyOn(process, 'platform', 'get').mockReturnValue('linux');
   vi.spyOn(process, 'kill').mockImplementation((target, signal) => {
-    events.push(`${signal} ${-target}`);
+    if (signal === 0 && target > 0 && !isIdTaken) throw new Error('kill ESRCH');
+    if (signal !== 0) events.push(`${signal} ${-target}`);
     return true;
   });
 });
@@ -36,12 +39,11 @@ test('kill reaches a group that was created during the search, but no other sess
 });
 
 test.each([
-  ['the system is macOS', 'darwin', LEADER, LEADER],
-  ['/proc is that of another PID namespace', 'linux', row(10, 0), row(10, 0)],
-  ['a later session has the same ID', 'linux', LEADER, row(10, 0, { startTime: 2 })],
-] as const)('no other group is signaled if %s', async (_, platform, first, now) => {
+  ['the system is macOS', 'darwin', LEADER],
+  ['/proc is that of another PID namespace', 'linux', row(10, 0)],
+] as const)('no other group is signaled if %s', async (_, platform, leader) => {
   vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
-  const session = sessionOf(first, [now, row(11, 10)]);
+  const session = sessionOf(leader, [leader, row(11, 10)]);
   await session.suspend();
   await session.terminateOthers();
   await session.kill();
@@ -56,4 +58,25 @@ test('a parent stops before its child and resumes after it, and a job that was s
   expect(events.splice(0)).toEqual([10, 11, 10, 10, 5, 10].map((group) => `SIGSTOP ${group}`));
   session.resume();
   expect(events).toEqual(['SIGCONT 5', 'SIGCONT 11', 'SIGCONT 10']);
+});
+
+test("a later session with the command's ID gets no signal and keeps no lock, even after its leader has exited", async () => {
+  const session = sessionOf(LEADER, [row(11, 1), row(12, 1, { group: 10 })]);
+  session.commandExited();
+  for (const hasLeader of [true, false]) {
+    isIdTaken = hasLeader;
+    await session.kill();
+    session.group.signal('SIGTERM');
+    await session.terminateOthers();
+    await session.suspend();
+    session.resume();
+    expect([await session.members(), await session.group.members(), events]).toEqual([[], [], []]);
+  }
+});
+
+test('kill reaches all groups after the command has exited', async () => {
+  const session = sessionOf(LEADER, [row(11, 1)]);
+  session.commandExited();
+  await session.kill();
+  expect(events).toEqual(['SIGKILL 10', 'SIGKILL 11']);
 });
