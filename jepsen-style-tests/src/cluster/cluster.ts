@@ -6,7 +6,7 @@ import type { NodeStatus } from '@lockd/client/protocol';
 import { claimPorts, waitFor } from '@lockd/testkit';
 import { monotonicNs } from '../clock.ts';
 import type { Random } from '../random.ts';
-import { dialerAmong } from './dialer.ts';
+import { canIdentifyDialers, dialerAmong } from './dialer.ts';
 import { initInstances, instanceSpecs, PEER_PORT_OFFSET, withProcessNames } from './embedded-instances.ts';
 import type { FakeClock } from './fake-clock.ts';
 import type { Namespaces } from './namespaces.ts';
@@ -90,6 +90,8 @@ export class Cluster {
     const peerPort = new Map(all.map((name, index) => [name, ports[index * 2] as number]));
     const clientPort = new Map(all.map((name, index) => [name, ports[index * 2 + 1] as number]));
     const nodes = new Map<string, NodeProcess>();
+    const proxies = new Map<string, string>();
+    const identify = (socket: Socket): string | undefined => dialerOf(socket, nodes, namespaces);
     mkdirSync(options.directory, { recursive: true });
     const addressOf = (name: string): string => namespaces?.host(name)?.address ?? '127.0.0.1';
     for (const name of all) {
@@ -104,13 +106,18 @@ export class Cluster {
             : `${peer}=${proxyHost}:${await network.listen(name, peer, address, proxyHost)}`,
         );
       }
+      const own = { host: addressOf(name), port: peerPort.get(name) as number };
+      const proxy = `${proxyHost}:${await network.listenForAll(identify, name, own, proxyHost)}`;
+      proxies.set(name, proxy);
       const dataDir = options.dataDirs?.get(name) ?? join(options.directory, name);
       const args = [
         'start',
         ...['--name', name],
         ...['--data-dir', dataDir],
         ...['--listen-client', `${host === undefined ? '127.0.0.1' : '0.0.0.0'}:${clientPort.get(name)}`],
-        ...['--listen-peer', `${addressOf(name)}:${peerPort.get(name)}`],
+        ...['--listen-peer', `${own.host}:${own.port}`],
+        // A peer without a link also dials the advertised address, and no fault could cut a direct link.
+        ...['--advertise-peer', proxy],
         ...(host === undefined
           ? []
           : [
@@ -139,14 +146,9 @@ export class Cluster {
       );
     }
     const spareNode = nodes.get(spare) as NodeProcess;
-    nodes.delete(spare);
-    const cluster = new Cluster(network, nodes, spareNode, namespaces);
-    for (const name of all) {
-      const address = { host: addressOf(name), port: peerPort.get(name) as number };
-      const proxyHost = namespaces?.host(name)?.gateway ?? '127.0.0.1';
-      const port = await network.listenForAll((socket) => cluster.#dialerOf(socket), name, address, proxyHost);
-      cluster.#peerProxies.set(name, `${proxyHost}:${port}`);
-    }
+    const founderNodes = new Map([...nodes].filter(([name]) => name !== spare));
+    const cluster = new Cluster(network, founderNodes, spareNode, namespaces);
+    for (const [name, proxy] of proxies) cluster.#peerProxies.set(name, proxy);
     return cluster;
   }
 
@@ -371,15 +373,19 @@ export class Cluster {
   protected poll(name: string, onSample: (sample?: StatusSample) => void): Poller {
     return new StatusPoller(this.clientUrl(name), POLL_MS, onSample, this.embedded?.secret);
   }
+}
 
-  #dialerOf({ localPort, remoteAddress, remotePort }: Socket): string | undefined {
-    if (this.#namespaces !== undefined) return this.#namespaces.nameOf(remoteAddress ?? '');
-    if (localPort === undefined || remotePort === undefined) return undefined;
-    return dialerAmong(
-      { local: localPort, remote: remotePort },
-      new Map(this.everyone.map((name) => [name, this.node(name).pid])),
-    );
-  }
+function dialerOf(
+  { localPort, remoteAddress, remotePort }: Socket,
+  nodes: ReadonlyMap<string, NodeProcess>,
+  namespaces: Namespaces | undefined,
+): string | undefined {
+  if (namespaces !== undefined) return namespaces.nameOf(remoteAddress ?? '');
+  if (!canIdentifyDialers() || localPort === undefined || remotePort === undefined) return undefined;
+  return dialerAmong(
+    { local: localPort, remote: remotePort },
+    new Map([...nodes].map(([name, { pid }]) => [name, pid])),
+  );
 }
 
 /** The names of `nodes` initial members, then the name of the spare node. */
