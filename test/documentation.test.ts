@@ -35,6 +35,7 @@ describe('CLI flags in the manual', () => {
     '--json',
     '--max-old-space-size',
     '--max-semi-space-size',
+    '--mount-proc',
     '--network',
     '--no-install',
     '--now',
