@@ -288,10 +288,14 @@ function latchWaitersOf(
   ];
 }
 
+export function hasScheduleRecords({ completions = [] }: Pick<NameInfo, 'completions'>): boolean {
+  return completions.some((record) => isScheduleRecord(record) || noteOf(record.key));
+}
+
 function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {
   const sentences: string[] = [];
   // Skip the completion records of a schedule, because `explainSchedule` describes them.
-  if (completions.length > 0 && !completions.some((record) => isScheduleRecord(record) || noteOf(record.key))) {
+  if (completions.length > 0 && !hasScheduleRecords({ completions })) {
     const keys = completions.slice(0, KEYS_SHOWN).map(({ key }) => key);
     sentences.push(
       `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. To let one run again, use lockd reset --key KEY ${operandOf(name)}.`,
@@ -360,7 +364,7 @@ function reservationsBeside({ reservations = [], reservationCount = reservations
 }
 
 /** Returns the name as the last argument of a command line. */
-function operandOf(name: string): string {
+export function operandOf(name: string): string {
   return `${name.startsWith('-') ? '-- ' : ''}${shellWord(name)}`;
 }
 

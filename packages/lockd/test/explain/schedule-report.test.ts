@@ -158,6 +158,14 @@ test.each<[string, Partial<HolderInfo> | undefined, string[], string | undefined
 test('the counts of a failed runNow() are not taken for those of the run before it', () => {
   const report = reportOf([...keys.run(0), keys.exists(1, { each: { ...EACH, state: 'ended', isUnrecorded: true } })]);
   expect(explainSchedule('job', report, at(5), String)).toContain(
-    'Step send: 3 of 9 done, 1 failed, in a later runNow() that failed.',
+    'Step send: 3 of 9 done, 1 failed, in a runNow() that failed.',
   );
+});
+
+test('a failed first runNow() is not described as later than another run', () => {
+  const report = reportOf([keys.exists(1, { each: { ...EACH, state: 'ended', isUnrecorded: true } })]);
+  expect(explainSchedule('job', report, at(0), String).slice(1, 3)).toEqual([
+    'No run is recorded.',
+    'Step send: 3 of 9 done, 1 failed, in a runNow() that failed.',
+  ]);
 });

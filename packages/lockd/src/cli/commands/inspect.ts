@@ -1,6 +1,6 @@
 import type { NameInfo } from '@lockd/client';
-import { HOLD_METADATA, printable } from '@lockd/client/protocol';
-import { isBreak, keyList, RECOVERED, reservedText } from '../../explain/lock-text.ts';
+import { HOLD_METADATA, noteOf, printable, tickRecordType } from '@lockd/client/protocol';
+import { hasScheduleRecords, isBreak, keyList, operandOf, RECOVERED, reservedText } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { counted } from '../../support/counted.ts';
@@ -90,17 +90,23 @@ function describe(info: NameInfo): readonly string[] {
 }
 
 function describeJobs({
+  name,
   completions = [],
   completionCount = 0,
   latch,
   latchWaiters = [],
   latchWaiterCount = 0,
 }: NameInfo): readonly string[] {
-  const lines = completions.map(({ key, completedAt, restMs }) => {
+  const isSchedule = hasScheduleRecords({ completions });
+  // A schedule also stores starts, failures and notes as completions.
+  const jobs = completions.filter(({ key }) => !isSchedule || (tickRecordType(key) ?? noteOf(key)) === undefined);
+  const lines = jobs.map(({ key, completedAt, restMs }) => {
     const age = completedAt === undefined ? '' : ` ${elapsedText(completedAt, realClock.wallMs())} ago`;
     return `  key ${printable(key, 'name')} completed${age}, kept for another ${durationText(restMs)}`;
   });
-  if (completionCount > completions.length)
+  if (isSchedule)
+    lines.push(`  it has records of a schedule, which -o json lists. For its runs, use lockd why ${operandOf(name)}`);
+  else if (completionCount > completions.length)
     lines.push(`  not shown: ${counted(completionCount - completions.length, 'older key')}`);
   if (latch !== undefined)
     lines.push(

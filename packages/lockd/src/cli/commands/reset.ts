@@ -15,7 +15,7 @@ import { type Settings, usage } from '../common/settings.ts';
 export async function reset(name: string, settings: Settings): Promise<number> {
   const key = settings.text('key');
   if ((key === undefined) !== settings.flag('latch'))
-    throw usage('give either --key KEY or --latch (lockd inspect NAME shows the keys)');
+    throw usage('give either --key KEY or --latch (lockd inspect NAME -o json shows the keys)');
   const options = { metadata: { ...statementOf(settings) } };
   let effect: string | undefined;
   const existed = await withClient(
@@ -38,7 +38,7 @@ export async function reset(name: string, settings: Settings): Promise<number> {
   const what = key === undefined ? `latch ${shown}` : `key ${printable(key, 'name')} of ${shown}`;
   if (settings.isJson) printJson({ ok: existed, name, key, effect });
   else if (existed) print(`${what} is reset`, ...(effect === undefined ? [] : [effect]));
-  else printError(`lockd: there is no record of ${what}: lockd inspect NAME shows the latest keys`);
+  else printError(`lockd: there is no record of ${what}: lockd inspect NAME -o json shows the latest keys`);
   return existed ? EXIT.ok : EXIT.failed;
 }
 

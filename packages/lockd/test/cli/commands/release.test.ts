@@ -178,3 +178,26 @@ test.each([
   for (const record of records) await client.once('job', { key: keyOf(record) }, () => {});
   expect(await lockd('reset', 'job', '--key', keyOf('03:00'))).toEqual([0, expect.stringMatching(text)]);
 });
+
+test('lockd inspect does not call a running tick completed, and shows its records only as JSON', async () => {
+  const { client, lockd } = await setUp();
+  await client.once('my job', { key: 'by-hand' }, () => {});
+  let finish: (() => void) | undefined;
+  const job = client.schedule(
+    'my job',
+    '@every 1s',
+    { maxHold: '5m' },
+    () =>
+      new Promise<void>((resolve) => {
+        finish = resolve;
+      }),
+  );
+  await until('a tick', () => finish !== undefined);
+  const [[, text], [, json]] = [await lockd('inspect', 'my job'), await lockd('inspect', 'my job', '-o', 'json')];
+  const stopped = job.stop();
+  finish?.();
+  await stopped;
+  expect(text.match(/key .* completed/g)).toEqual(['key by-hand completed']);
+  expect(text).toContain("lockd why 'my job'");
+  expect(json).toMatch(/"key":"[^"]+Z started /);
+});

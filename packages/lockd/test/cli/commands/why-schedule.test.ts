@@ -65,9 +65,30 @@ describe('the report of a schedule', () => {
   test('for a scheduled job, lockd why shows the latest run, its host and the next due time, instead of the raw stored job keys', () => {
     const { free } = new Minutely().run(3);
     expect(told(free, 2.5)).toBe(
-      'job is a schedule. Its latest run, due at 00:02 (30 s ago), succeeded on web-2 (pid 7). The next tick is due at 00:03 (in 30 s). No recorded tick has failed. Records last 7 days, but at least 20 intervals, and at most 100 intervals or 366 days.',
+      'job is a schedule. Its latest run, due at 00:02 (30 s ago), succeeded on web-2 (pid 7). The next tick is due at 00:03 (in 30 s). No recorded tick has failed. Ticks stay recorded for about 100 min.',
     );
     expect(explain([free], 0)).toEqual(['job is free.']);
+  });
+
+  test.each([
+    ['every second', [1 / 60], '2 min'],
+    ['hourly', [60], '4 days'],
+    ['every six hours', [360], '7 days'],
+    ['daily', [1440], '20 days'],
+    ['monthly', [31 * 1440], '366 days'],
+    ['every five minutes by day', [5, 900], '8 h'],
+  ])('lockd why gives one retention for a job that runs %s', (_, intervals, expected) => {
+    const job = new Minutely();
+    let minute = 0;
+    for (const interval of intervals) {
+      job.record(minute, { type: 'started', attempt: 1, next: at(minute + interval) }, { type: 'finished' });
+      minute += interval;
+    }
+    expect(told(job.free, minute)).toContain(`Ticks stay recorded for about ${expected}.`);
+  });
+
+  test('lockd why gives no retention if no record shows the interval', () => {
+    expect(told(new Minutely().record(5, { type: 'missed' }).free, 5.5)).toContain('Older records may have expired.');
   });
 
   test('lockd why reports a missed run of a scheduled job', () => {
