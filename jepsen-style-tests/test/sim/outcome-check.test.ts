@@ -51,6 +51,7 @@ test.each<[string, unknown, Call]>([
   ['upgrade', HANDLE, ({ lock }) => lock.upgrade()],
   ['downgrade', HANDLE, ({ lock }) => lock.downgrade()],
   ['set-limit', 'a', ({ client }) => client.semaphore('a', { limit: 2 }).setLimit(3)],
+  ['set-limit', 'a', ({ client }) => client.semaphore('a', { limit: 2 }).acquire()],
   ['count-down', 'a', ({ client }) => client.latch('a', { count: 2 }).countDown('k')],
   ['reset-latch', 'a', ({ client }) => client.latch('a', { count: 2 }).reset()],
   ['unreserve', 'a', ({ client }) => client.unreserve('a')],
@@ -98,10 +99,10 @@ test('a keyed acquire may deny its wait, but not the grant that ends it', async 
   expect(judge).toThrow('entry 77');
 });
 
-test('an acquire that is sent after its denial is a violation', async () => {
-  const { client, send, effects, judge } = await setUp('not-applied');
-  await client.acquire('a').catch(() => {});
-  send('acquire', 'a');
+test.each(['acquire', 'redis-release'])('a request %s that is sent after its denial is a violation', async (type) => {
+  const { client, redis, send, effects, judge } = await setUp('not-applied');
+  await (type === 'acquire' ? client.acquire('a') : redis.del('a')).catch(() => {});
+  send(type, 'a');
   effects.applied(SESSION, SEQ, 77);
   expect(judge).toThrow('entry 77');
 });

@@ -62,9 +62,14 @@ export class CallSpy {
         (body: Method): Method =>
         (lock) => {
           this.#succeeded(call, lock);
-          const work = body(lock);
-          if (work instanceof Promise) work.catch((error: unknown) => passedOn.add(error));
-          return work;
+          try {
+            const work = body(lock);
+            if (work instanceof Promise) work.catch((error: unknown) => passedOn.add(error));
+            return work;
+          } catch (error) {
+            passedOn.add(error);
+            throw error;
+          }
         };
       const result = original(...args.map((given) => (typeof given === 'function' ? watched(given as Method) : given)));
       (result as Promise<unknown>).then(

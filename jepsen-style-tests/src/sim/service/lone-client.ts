@@ -1,6 +1,7 @@
 import { SimulatedProcess, type World } from '@lockd/raft/testing';
 import type { Internet } from 'lockd/service';
 import type { Counters } from '../world/counters.ts';
+import type { OutcomeCheck } from './outcome-check.ts';
 
 export interface LoneContext {
   readonly seed: number;
@@ -8,6 +9,7 @@ export interface LoneContext {
   readonly counters: Counters;
   readonly internet: Internet;
   readonly ttlMs: number;
+  readonly outcomes?: OutcomeCheck[];
 }
 
 /**

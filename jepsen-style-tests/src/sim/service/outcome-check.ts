@@ -17,8 +17,6 @@ export interface CallRecord {
   denial?: string;
 }
 
-/** The SDK also sends these without a call, to clean up after one. */
-const SENT_UNASKED: ReadonlySet<string> = new Set(['release', 'set-limit', 'redis-extend', 'redis-release']);
 /** These are still sent after their call has timed out or was aborted. */
 const SENT_LATE: ReadonlySet<string> = new Set(['release', 'extend', 'upgrade', 'downgrade']);
 
@@ -62,7 +60,21 @@ export class OutcomeCheck implements MessageObserver {
     const senders = calls.filter(
       ({ state, denial }) => state === 'pending' || (SENT_LATE.has(type) && state === 'failed' && denial === undefined),
     );
-    this.#senders.set(operation, senders.length > 0 || SENT_UNASKED.has(type) ? senders : calls.slice(-1));
+    this.#senders.set(operation, senders.length > 0 ? senders : this.#causesOf(subject));
+  }
+
+  /** Returns the calls that may have caused a request for which no call of its own type is pending. */
+  #causesOf([type, ...target]: readonly [string, ...unknown[]]): readonly CallRecord[] {
+    const callsOf = (of: string): CallRecord[] => this.#callsOf([of, ...target]);
+    // The SDK releases a lost lock by itself.
+    if (type === 'release') return [];
+    if (type === 'set-limit') return callsOf('acquire').filter(({ state }) => state === 'pending');
+    // The adapter restarts or releases the lock of an acquire whose response is late.
+    const isOfAcquire = type === 'redis-extend' || type === 'redis-release';
+    const sinceUs = (isOfAcquire ? callsOf('redis-acquire').at(-1)?.beganUs : undefined) ?? 0;
+    return callsOf(type)
+      .slice(-1)
+      .filter(({ beganUs }) => beganUs >= sinceUs);
   }
 
   received(): void {}

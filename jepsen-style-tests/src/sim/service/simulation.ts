@@ -25,6 +25,7 @@ import { LogTrace } from './log-trace.ts';
 import { KeyedClaims } from './mixed/keyed-claims.ts';
 import { LatchBook } from './mixed/latch-book.ts';
 import { CLOCKS_CORRECTED, LEADER_LIMITED, SERVICE_FAULTS, ServiceNemesis } from './nemesis.ts';
+import type { OutcomeCheck } from './outcome-check.ts';
 import { CORRECTION_PPM, drawServiceProfile, SERVICE_NOISE, type ServiceProfile } from './profile.ts';
 import { RawClient } from './raw-client.ts';
 import { relaxed } from './relaxed.ts';
@@ -77,6 +78,7 @@ class ServiceSimulation implements Run {
   readonly #beliefs: Beliefs;
   readonly #truth: Truth;
   readonly #effects: LogEffects;
+  readonly #outcomes: OutcomeCheck[] = [];
   readonly #nodes: readonly ServiceNode[];
   readonly #versions: Versions;
   readonly #founding: Founding;
@@ -166,11 +168,12 @@ class ServiceSimulation implements Run {
           account,
           level: () => this.#truth.table.level,
           truth: this.#truth,
+          outcomes: this.#outcomes,
           onReceived: (client) => this.#beliefs.received(client),
           onWait: (client, waitMs, isWaiting) => this.#nemesis.onWait(client, waitMs, isWaiting),
         }),
     );
-    const lone = { seed, world, counters, internet, ttlMs: profile.ttlMs };
+    const lone = { seed, world, counters, internet, ttlMs: profile.ttlMs, outcomes: this.#outcomes };
     this.#raw = new RawClient('r1', { ...lone, nodes: all });
     this.#crowd = new CrowdClient('m1', { ...lone, nodes: all, truth: this.#truth });
     this.#atFollowers = new FollowerClients('f1', { ...lone, nodes: all, truth: this.#truth });
@@ -213,7 +216,7 @@ class ServiceSimulation implements Run {
       this.#trace.event(this.#world.nowUs, 'nemesis', 'has destroyed more than a cluster can lose');
     }
     for (const node of this.#nodes) node.takeCounters();
-    for (const check of this.#clients.flatMap(({ outcomes }) => outcomes)) {
+    for (const check of this.#outcomes) {
       this.#counters.add('judged: true outcomes', check.deniedCount);
       check.judge(this.#effects);
     }
