@@ -214,6 +214,14 @@ describe('a call of several steps has the outcome `unknown`', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_LIMIT', outcome: 'unknown' });
   });
 
+  test('if the function of `once` has run, and has released the lock itself', async () => {
+    vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    const { world, client } = await connected();
+    const running = outcome(client.once('a', { key: 'order-1' }, (lock) => lock.release()));
+    await world.advance(100);
+    expect(running.error).toMatchObject({ code: 'LOCKD_NOT_HELD', outcome: 'unknown' });
+  });
+
   test('if `each` has run an item, and the lock of the next is refused', async () => {
     vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     const scene = await connected();
