@@ -1,4 +1,4 @@
-import { type NodeId, nodeId } from '@lockd/raft';
+import { membersOf, type NodeId, nodeId } from '@lockd/raft';
 import { Chance, type World } from '@lockd/raft/testing';
 import { clientUrlOf, Internet } from 'lockd/service';
 import { Collector } from '../../jepsen/collector.ts';
@@ -297,24 +297,33 @@ class ServiceSimulation implements Run {
 
   /** Checks that nothing is pending once the cluster is idle. Anything still counted then is a leak. */
   async #quiet(core: readonly ServiceNode[]): Promise<void> {
+    // Bytes for a node that stays broken can never be delivered.
+    const undeliverable = this.#nodes.filter((node) => !core.includes(node)).map(({ id }) => `bytes for ${id}`);
     const left = (): string[] =>
-      core.flatMap(({ id, condition, service }) =>
-        condition !== 'serving' || service === undefined
-          ? []
-          : Object.entries(service.underWay())
-              // Ignore bytes queued for a node that stays broken, because they can never be delivered.
-              .filter(
-                ([what, count]) =>
-                  count !== 0 && !this.#nodes.some((node) => !core.includes(node) && what === `bytes for ${node.id}`),
-              )
-              .map(([what, count]) => `${id} has ${count} ${what}`),
-      );
+      core.flatMap((node) => {
+        if (node.condition !== 'serving' || node.service === undefined) return [];
+        const stuck = this.#isShutOut(node) ? ['entries', 'ends of connections'] : undeliverable;
+        return Object.entries(node.service.underWay())
+          .filter(([what, count]) => count !== 0 && !stuck.includes(what))
+          .map(([what, count]) => `${node.id} has ${count} ${what}`);
+      });
     await this.#world.run(this.#world.nowUs + QUIET_US, () => left().length === 0);
     if (left().length > 0)
       throw new Violation(
         'nothing stays under way',
         `${left().join(', ')} ${QUIET_US / 1000} ms after the last lock was free`,
       );
+  }
+
+  /**
+   * A member that was removed before its data directory was registered is refused as unknown, not as removed. It must
+   * report that refusal, but no leader will commit its entries or its detaches.
+   */
+  #isShutOut({ id, driver }: ServiceNode): boolean {
+    const { configuration } = this.#checker;
+    return (
+      configuration !== undefined && !membersOf(configuration).includes(id) && driver?.conditionReason() !== undefined
+    );
   }
 
   /** Checks the history of all clients with the same checkers as the tests with real processes. */
