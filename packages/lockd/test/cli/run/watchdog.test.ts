@@ -30,7 +30,7 @@ async function guard() {
     lock.remaining = 1;
     after.mock.lastCall?.[1]();
   };
-  return { watchdog, expire, target, shell, exit: once(target, 'exit') };
+  return { lock, watchdog, expire, target, shell, exit: once(target, 'exit') };
 }
 
 const hasEnded = ({ exitCode, signalCode }: ChildProcess): boolean => (exitCode ?? signalCode) !== null;
@@ -44,10 +44,11 @@ describe.runIf(process.platform === 'linux')('the watchdog', () => {
   });
 
   test.each(['frozen', 'killed'])("spares a session that has the command's ID if lockd run is %s", async (fate) => {
-    const { watchdog, expire, target, shell, exit } = await guard();
-    watchdog.commandExited();
-    if (fate === 'frozen') expire();
-    else shell.stdin?.end();
+    const { lock, watchdog, target, shell, exit } = await guard();
+    // A frozen process sends no later update.
+    if (fate === 'frozen') lock.remaining = 1;
+    watchdog.commandExited(target.pid as number);
+    if (fate === 'killed') shell.stdin?.end();
     await until('either process to end', () => hasEnded(shell) || hasEnded(target));
     target.kill('SIGUSR1');
     expect(await exit).toEqual([null, 'SIGUSR1']);
