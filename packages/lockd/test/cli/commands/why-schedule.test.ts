@@ -88,7 +88,7 @@ describe('the report of a schedule', () => {
   });
 
   test('lockd why gives no retention if no record shows the interval', () => {
-    expect(told(new Minutely().record(5, { type: 'missed' }).free, 5.5)).toContain('Older records may have expired.');
+    expect(told(new Minutely().record(5, { type: 'missed' }).free, 5.5)).toContain('for a limited time.');
   });
 
   test('lockd why reports a missed run of a scheduled job', () => {
