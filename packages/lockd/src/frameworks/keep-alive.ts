@@ -10,7 +10,7 @@ const KEEP_ALIVE_MS = 100;
  */
 export function endKeepAlive(server: Server): void {
   server.prependListener('request', (request, response) => {
-    if (request.httpVersionMajor === 1) response.setHeader('connection', 'close');
+    if (request.httpVersionMajor === 1) closeAfter(response);
   });
   // An HTTP/2 server may lack this setting, and then also the others that Node.js reads with it.
   if (server.keepAliveTimeout !== undefined) server.keepAliveTimeout = KEEP_ALIVE_MS;
@@ -40,11 +40,16 @@ export class PendingResponses {
 
   /** Sets `Connection: close` on those whose headers are unsent. */
   endKeepAlive(): void {
-    for (const response of this.#lastOf.values())
-      if (response?.headersSent === false) response.setHeader('connection', 'close');
+    for (const response of this.#lastOf.values()) if (response?.headersSent === false) closeAfter(response);
   }
 
   #forgetAtClose(socket: Socket): void {
     socket.once('close', () => this.#lastOf.delete(socket));
   }
+}
+
+/** A first `setHeader` would make a later `writeHead` with an array lose its repeated headers, or throw. */
+function closeAfter(response: ServerResponse): void {
+  response.shouldKeepAlive = false;
+  if (response.hasHeader('connection')) response.setHeader('connection', 'close');
 }

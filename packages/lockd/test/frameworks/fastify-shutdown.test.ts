@@ -52,6 +52,16 @@ describe('stopWorkers', () => {
   });
 
   const error = new Error('the queue is unreachable');
+  test('if it returns an array of promises, the client waits for all, even after one has rejected', async () => {
+    const worker = gate();
+    const { app, closeClient } = await setUp({ stopWorkers: async () => [Promise.reject(error), worker.opened] });
+    const closed = app.close();
+    await outlastDisconnects();
+    expect(closeClient).not.toHaveBeenCalled();
+    worker.open();
+    await expect(closed).rejects.toBe(error);
+  });
+
   test.each([
     ['rejects', () => Promise.reject(error), error],
     [
@@ -127,6 +137,11 @@ describe('a response that is pending at the shutdown', () => {
 
   test.each<[string, string, Respond]>([
     ['a plain reply', 'close', (_, body) => body],
+    [
+      'a reply that has asked for keep-alive',
+      'close',
+      ({ raw }, body) => (raw.setHeader('connection', 'keep-alive'), body),
+    ],
     ['a hijacked reply', 'close', (reply, body) => body.then((chunk) => void reply.hijack().raw.end(chunk))],
     ['a stream before its first chunk', 'close', (_, body) => Readable.from([body])],
     ['a stream after its first chunk', 'keep-alive', (_, body) => Readable.from(['first ', body])],
@@ -138,6 +153,17 @@ describe('a response that is pending at the shutdown', () => {
     const [response] = await Promise.all([pending, app.close()]);
     expect(response.headers.get('connection')).toBe(header);
     expect(await response.text()).toMatch(/body$/);
+  });
+
+  test('a raw list of headers keeps its repeated names', async () => {
+    const headers = ['Set-Cookie', 'a=1', 'Set-Cookie', 'b=2'];
+    const { app, handler, url } = await serve((reply, body) =>
+      body.then((chunk) => void reply.hijack().raw.writeHead(200, headers).end(chunk)),
+    );
+    const pending = fetch(url);
+    await expect.poll(() => handler).toHaveBeenCalled();
+    const [response] = await Promise.all([pending, app.close()]);
+    expect([response.headers.get('connection'), ...response.headers.getSetCookie()]).toEqual(['close', 'a=1', 'b=2']);
   });
 
   test('of pipelined responses, only the last ends the connection', async () => {
