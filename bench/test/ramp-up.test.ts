@@ -14,7 +14,12 @@ test('the warm-up of a level rate takes ten periods for each number of workers',
 });
 
 test('the warm-up outlasts a rising rate, even if one period is slow', async () => {
-  expect(await periodsOf((period) => (period === 12 ? 1 : 100 * Math.min(period, 20)))).toBe(27);
+  expect(await periodsOf((period) => (period === 12 ? 1 : 100 * Math.min(period, 20)))).toBe(38);
+});
+
+test('a few slow periods do not end the warm-up of a rate that has risen for long', async () => {
+  const rateIn = (period: number) => (period >= 30 && period < 34 ? 1 : 100 * Math.min(period, 60));
+  expect(await periodsOf(rateIn)).toBeGreaterThan(60);
 });
 
 test('a rate that keeps rising fails the benchmark', async () => {

@@ -3,8 +3,8 @@ import { median } from '../measure/statistics.ts';
 import { formatCount } from '../report/format.ts';
 import { type Context, freshPrefix } from './context.ts';
 
-const COMPARED_PERIODS = 5;
-const MAX_PERIODS = 60;
+const MIN_COMPARED_PERIODS = 5;
+const MAX_PERIODS = 300;
 const MAX_RISE = 1.02;
 
 export const RAMP_UP_METHOD = 'Before the first, each row ran until its rate had stopped rising.';
@@ -34,6 +34,8 @@ export async function rampUp(
 }
 
 function isLevel(rates: readonly number[]): boolean {
-  const before = rates.slice(-2 * COMPARED_PERIODS, -COMPARED_PERIODS);
-  return before.length === COMPARED_PERIODS && median(rates.slice(-COMPARED_PERIODS)) <= MAX_RISE * median(before);
+  // A long rise is gradual, so noise hides it in a short comparison.
+  const count = Math.max(MIN_COMPARED_PERIODS, Math.floor(rates.length / 3));
+  const before = rates.slice(-2 * count, -count);
+  return before.length === count && median(rates.slice(-count)) <= MAX_RISE * median(before);
 }
