@@ -259,3 +259,24 @@ test('a pause waits behind a hung run until --fail-tick, whose failure outlasts 
   await cluster.advance('9m');
   expect([starts.length, await states(), await row()]).toMatchObject([1, [], { state: 'failed' }]);
 });
+
+test.each([
+  [undefined, '17s', true],
+  [Number.POSITIVE_INFINITY, '17s', true],
+  ['12s', '17s', 'LOCKD_NO_QUORUM'],
+  [0, '3s', true],
+] as const)('a resume with the wait %s, whose write meets an outage of %s, ends with %s', async (wait, outage, end) => {
+  const { cluster, a, connect, schedule, pause, lag, cutOff } = await open();
+  const operator = await connect({ sessionTtl: '1m' });
+  schedule(a, MINUTELY);
+  await cluster.advance('3s');
+  await pause(3600);
+  lag(operator, 100);
+  const resuming = operator.resumeSchedule('job', { wait }).catch(({ code }) => code);
+  // Only the read has been answered.
+  await cluster.advance(150);
+  const reconnect = cutOff(operator);
+  await cluster.advance(outage);
+  reconnect();
+  expect(await cluster.advanceUntil(resuming)).toBe(end);
+});
