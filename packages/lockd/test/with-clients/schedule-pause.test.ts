@@ -280,3 +280,22 @@ test.each([
   reconnect();
   expect(await cluster.advanceUntil(resuming)).toBe(end);
 });
+
+test('a resume that waits for a crashed pauser outlasts an outage longer than `requestTimeout`', async () => {
+  const { cluster, a, b, connect, schedule, lag, cutOff, row } = await open();
+  const operator = await connect({ sessionTtl: '1m' });
+  schedule(a, MINUTELY);
+  await cluster.advance('3s');
+  lag(b, 100);
+  b.pauseSchedule('job', { for: '1h' }).catch(() => {});
+  // The pauser has the lock, but no reservation yet.
+  await cluster.advance(150);
+  cutOff(b);
+  expect(await row()).toHaveProperty('pausedUntil');
+  const resuming = operator.resumeSchedule('job').catch(({ code }) => code);
+  await cluster.advance(100);
+  const reconnect = cutOff(operator);
+  await cluster.advance('17s');
+  reconnect();
+  expect(await cluster.advanceUntil(resuming)).toBe(false);
+});
