@@ -35,13 +35,15 @@ export async function setUp(level?: number) {
       starts.push(timeOf(tick.scheduledAt));
       return body(tick);
     });
+  /** Blocks a client's requests, but not the responses. Returns a function that reconnects it. */
+  const blockRequests = (client: LockClient): (() => void) => {
+    for (const node of nodes) internet.cut(hostOf(client), node);
+    return () => internet.mendHost(hostOf(client));
+  };
   /** Disconnects a client, as a crash of its machine does. Returns a function that reconnects it. */
   const cutOff = (client: LockClient): (() => void) => {
-    for (const node of nodes) {
-      internet.cut(hostOf(client), node);
-      internet.cut(node, hostOf(client));
-    }
-    return () => internet.mendHost(hostOf(client));
+    for (const node of nodes) internet.cut(node, hostOf(client));
+    return blockRequests(client);
   };
   const lag = (client: LockClient, ms: number): void => internet.lag(hostOf(client), 'in', 1000 * ms);
   const states = async (): Promise<string[]> =>
@@ -52,7 +54,22 @@ export async function setUp(level?: number) {
     await cluster.advance('3s');
   };
   const notes = async () => notesOf(await (await connect()).inspect('job'));
-  return { warnings, notes, cluster, connect, a, b, starts, errors, schedule, cutOff, lag, states, jumpTo };
+  return {
+    warnings,
+    notes,
+    cluster,
+    connect,
+    a,
+    b,
+    starts,
+    errors,
+    schedule,
+    blockRequests,
+    cutOff,
+    lag,
+    states,
+    jumpTo,
+  };
 }
 
 /** Makes the nodes refuse the notes that contain `text`, for lack of memory. Returns a function that ends that. */

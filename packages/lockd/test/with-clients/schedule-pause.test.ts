@@ -299,3 +299,43 @@ test('a resume that waits for a crashed pauser outlasts an outage longer than `r
   reconnect();
   expect(await cluster.advanceUntil(resuming)).toBe(false);
 });
+
+/** Starts a resume that has read the pause, and whose session expires before its write is answered. */
+async function resumeIntoOutage(lost: 'request' | 'response') {
+  const scene = await open();
+  const { cluster, a, b, schedule, pause, lag, blockRequests, cutOff } = scene;
+  schedule(a, MINUTELY);
+  await cluster.advance('3s');
+  await pause(3600);
+  lag(b, 100);
+  const resuming = b.resumeSchedule('job').catch((error) => error);
+  await cluster.advance(lost === 'request' ? 50 : 150);
+  const reconnect = lost === 'request' ? blockRequests(b) : cutOff(b);
+  await cluster.advance('8s');
+  expect((await scene.row())?.pausedUntil !== undefined).toBe(lost === 'request');
+  return { ...scene, resuming, reconnect };
+}
+
+test.each(['request', 'response'] as const)('a resume whose %s is lost continues in a new session', async (lost) => {
+  const { cluster, row, resuming, reconnect, starts, jumpTo } = await resumeIntoOutage(lost);
+  reconnect();
+  expect(await cluster.advanceUntil(resuming)).toBe(true);
+  expect(await row()).not.toHaveProperty('pausedUntil');
+  await jumpTo('01T03:00:59');
+  expect(starts).toEqual(['01T03:00', '01T03:01']);
+});
+
+test('a resume whose response is lost does not end a later pause (guarantee 4)', async () => {
+  const { cluster, pause, row, resuming, reconnect } = await resumeIntoOutage('response');
+  const until = await pause(7200);
+  reconnect();
+  expect(await cluster.advanceUntil(resuming)).toBe(true);
+  expect(await row()).toMatchObject({ pausedUntil: until.getTime() });
+});
+
+test('a resume whose response is lost has an unknown outcome when its wait ends', async () => {
+  const { cluster, resuming } = await resumeIntoOutage('response');
+  await cluster.advance('23s');
+  const result = await Promise.race([resuming, Promise.resolve('pending')]);
+  expect(result).toMatchObject({ code: 'LOCKD_NO_QUORUM', outcome: 'unknown' });
+});
