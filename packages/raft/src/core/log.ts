@@ -8,6 +8,11 @@ export interface LogPoint {
   readonly term: Term;
 }
 
+/** Whether a log that ends at `end` is less up to date than one that ends at `other` (§5.4.1). */
+export function isOlder(end: LogPoint, other: LogPoint): boolean {
+  return end.term < other.term || (end.term === other.term && end.index < other.index);
+}
+
 /**
  * After this many appended batches, the log merges them into batches of up to `JOINED_RUN_BYTES`. With one entry per
  * batch, the `EntryRun` objects would use far more memory than the entries.

@@ -96,6 +96,12 @@ export type Message =
   | TimeoutNow
   | SnapshotRequest;
 
+export function isResponse(message: Message): message is VoteResponse | AppendResponse | HeartbeatResponse {
+  return (
+    message.type === 'append-response' || message.type === 'heartbeat-response' || message.type === 'vote-response'
+  );
+}
+
 /** Whether only a leader sends this type of message. */
 export function isFromLeader(message: Message): message is AppendRequest | Heartbeat | SnapshotRequest {
   return message.type === 'append-request' || message.type === 'heartbeat' || message.type === 'snapshot-request';

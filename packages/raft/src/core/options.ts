@@ -43,7 +43,7 @@ export interface RaftOptions {
   readonly termStartPayload: (lastIndex: LogIndex) => Uint8Array;
   /**
    * Whether `node` has reused the name of a member, and so is not the node that the active configuration refers to. Its
-   * vote then does not count. Default: always false.
+   * votes and acknowledgements then do not count. Default: always false.
    */
   readonly isReplaced?: ((node: NodeId) => boolean) | undefined;
   /** Called synchronously with every state transition, for tracing. It may read the node, but must not change it. */

@@ -1,5 +1,6 @@
 import type { EntryRun } from './entry-run.ts';
 import type { LogIndex, NodeId, ReadRound, Term } from './ids.ts';
+import type { LogPoint } from './log.ts';
 import type { Message, SnapshotMetadata } from './message.ts';
 
 /**
@@ -10,6 +11,11 @@ export interface HardState {
   readonly term: Term;
   readonly votedFor: NodeId | undefined;
   readonly commitIndex: LogIndex;
+  /**
+   * The entry at which a leader admitted this data directory. Absent if the directory took part in the bootstrap. If a
+   * storage does not keep it, a node that restarts before it has caught up can be taken for a former member of its name.
+   */
+  readonly admission?: LogPoint;
 }
 
 /** One write of hard state and entries to stable storage. Either all of it becomes durable, or the node stops. */

@@ -1,6 +1,7 @@
 import type { Configuration } from '../core/configuration.ts';
 import { decodeConfiguration, encodeConfiguration } from '../core/configuration-codec.ts';
 import type { LogIndex, NodeId, Term } from '../core/ids.ts';
+import type { LogPoint } from '../core/log.ts';
 import type { SnapshotMetadata } from '../core/message.ts';
 import type { HardState } from '../core/ready.ts';
 import { seal, unseal } from './digest.ts';
@@ -39,18 +40,21 @@ export function decodeText(record: Uint8Array): string | undefined {
   return bytes === undefined ? undefined : Buffer.from(bytes).toString();
 }
 
-export function encodeHardState(hardState: HardState): Uint8Array {
-  return encodeText(JSON.stringify([hardState.term, hardState.votedFor ?? null, hardState.commitIndex]));
+export function encodeHardState({ term, votedFor, commitIndex, admission }: HardState): Uint8Array {
+  const fields = [term, votedFor ?? null, commitIndex];
+  // Older versions ignore the admission, and omit it when they rewrite the record.
+  return encodeText(JSON.stringify(admission === undefined ? fields : [...fields, admission]));
 }
 
 export function decodeHardState(record: Uint8Array): HardState | undefined {
   const text = decodeText(record);
   if (text === undefined) return undefined;
-  const [term, votedFor, commitIndex] = JSON.parse(text) as [number, string | null, number];
+  const [term, votedFor, commitIndex, admission] = JSON.parse(text) as [number, string | null, number, LogPoint?];
   return {
     term: term as Term,
     votedFor: (votedFor ?? undefined) as NodeId | undefined,
     commitIndex: commitIndex as LogIndex,
+    ...(admission && { admission }),
   };
 }
 

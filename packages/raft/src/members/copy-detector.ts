@@ -1,7 +1,8 @@
-import type { LogIndex, NodeId } from '../core/ids.ts';
+import type { LogIndex, NodeId, Term } from '../core/ids.ts';
+import { isOlder, type LogPoint } from '../core/log.ts';
 import type { Message } from '../core/message.ts';
 import type { RaftStatus } from '../core/options.ts';
-import type { JoinProbe } from '../node/transport.ts';
+import { type JoinProbe, logPointIn } from '../node/transport.ts';
 
 /** How long a peer's answer to a probe stays valid, in milliseconds. */
 const ANSWER_VALID_MS = 2000;
@@ -16,21 +17,11 @@ const OBJECTION_VALID_MS = 8000;
  */
 const UNLED_MS = 10_000;
 
-/** Term and index of the last entry of a log. */
-interface LogEnd {
-  readonly term: number;
-  readonly index: number;
-}
-
-function isBehind(one: LogEnd, other: LogEnd): boolean {
-  return one.term < other.term || (one.term === other.term && one.index < other.index);
-}
-
 /** This node's current view of its log and its cluster. */
 export interface LocalProgress {
   readonly status: RaftStatus;
   /** Term of the last entry of this node's log. */
-  readonly lastTerm: number;
+  readonly lastTerm: Term;
   /** Voters of the configuration in force, and of all later configurations in the log. */
   readonly voters: ReadonlySet<NodeId>;
 }
@@ -76,12 +67,12 @@ export class CopyDetector {
   #isProven = false;
   #admission: { readonly by: NodeId; readonly lastIndex: LogIndex } | undefined;
   /** Each peer's last answer to a probe. Versions before 0.3.0 do not report the `end` of their log. */
-  readonly #answers = new Map<NodeId, { readonly atMs: number; readonly end: LogEnd | undefined }>();
+  readonly #answers = new Map<NodeId, { readonly atMs: number; readonly end: LogPoint | undefined }>();
   /**
    * If this node resumed voting without being admitted by a leader: the end of the most up-to-date log that any voter
    * reported. Cleared once this node has caught up with that log.
    */
-  #best: (LogEnd & { readonly of: NodeId }) | undefined;
+  #best: (LogPoint & { readonly of: NodeId }) | undefined;
   #objection: { readonly reason: string; readonly atMs: number } | undefined;
   #agreedSinceMs: number | undefined;
 
@@ -133,7 +124,7 @@ export class CopyDetector {
     const { type, from } = message;
     if (this.isOpen) return type !== 'vote-request' && type !== 'timeout-now' && this.#admission?.by === from;
     if (this.#best === undefined || message.type !== 'vote-request') return true;
-    return !isBehind({ term: message.lastLogTerm, index: message.lastLogIndex }, this.#best);
+    return !isOlder({ term: message.lastLogTerm, index: message.lastLogIndex }, this.#best);
   }
 
   begin(why: string, isApart: boolean): void {
@@ -168,9 +159,7 @@ export class CopyDetector {
 
   onProbe(from: NodeId, probe: JoinProbe, nowMs: number): void {
     if (probe.verdict === 'another-instance') return;
-    const { lastTerm: term, lastIndex: index } = probe;
-    const end = term === undefined || index === undefined ? undefined : { term, index };
-    this.#answers.set(from, { atMs: nowMs, end });
+    this.#answers.set(from, { atMs: nowMs, end: logPointIn(probe) });
     if (probe.verdict !== 'admitted') return;
     // Older versions do not report the leader's last index, so assume 0.
     if (this.#admission?.by !== from) this.#admission = { by: from, lastIndex: (probe.lastIndex ?? 0) as LogIndex };
@@ -231,11 +220,11 @@ export class CopyDetector {
     return finding?.type === 'running' ? finding.evidence : `checking that ${this.#id} runs nowhere else`;
   }
 
-  #bestOf(voters: readonly NodeId[]): (LogEnd & { readonly of: NodeId }) | undefined {
-    let best: (LogEnd & { readonly of: NodeId }) | undefined;
+  #bestOf(voters: readonly NodeId[]): (LogPoint & { readonly of: NodeId }) | undefined {
+    let best: (LogPoint & { readonly of: NodeId }) | undefined;
     for (const voter of voters) {
       const end = this.#answers.get(voter)?.end;
-      if (end !== undefined && (best === undefined || isBehind(best, end))) best = { ...end, of: voter };
+      if (end !== undefined && (best === undefined || isOlder(best, end))) best = { ...end, of: voter };
     }
     return best;
   }
@@ -244,7 +233,7 @@ export class CopyDetector {
     const best = this.#best;
     if (best === undefined) return undefined;
     const isStable = status.stableIndex >= Math.min(status.lastIndex, best.index);
-    if (isStable && !isBehind({ term: lastTerm, index: status.lastIndex }, best)) {
+    if (isStable && !isOlder({ term: lastTerm, index: status.lastIndex }, best)) {
       this.#best = undefined;
       return undefined;
     }

@@ -1,6 +1,7 @@
 import type { LogIndex, NodeId } from '../core/ids.ts';
+import type { LogPoint } from '../core/log.ts';
 import type { CompleteDriverOptions } from '../node/driver-defaults.ts';
-import type { JoinPhase, JoinProbe } from '../node/transport.ts';
+import { type JoinPhase, type JoinProbe, logPointIn } from '../node/transport.ts';
 import { type Beginning, bootstrapHash } from './founding.ts';
 
 type JoiningOptions = Pick<CompleteDriverOptions, 'id' | 'initialCluster' | 'found' | 'firstIndex' | 'newClusterId'>;
@@ -15,7 +16,7 @@ type JoinDecision =
    */
   | { readonly type: 'receive'; readonly beginning: Beginning }
   /** The cluster already exists, and its leader has registered this node's data directory. */
-  | { readonly type: 'admitted' };
+  | { readonly type: 'admitted'; readonly admission: LogPoint | undefined };
 
 /**
  * If a majority may bootstrap the cluster, a member counts as absent after this long without an answer. A running
@@ -34,6 +35,7 @@ interface Answer {
   readonly phase: JoinPhase;
   readonly bootstrapHash: string | undefined;
   readonly verdict: JoinProbe['verdict'];
+  readonly logPoint: LogPoint | undefined;
   readonly atMs: number;
   /**
    * Whether the peer would bootstrap with only a majority of the initial members. True for older versions, and if an
@@ -110,6 +112,7 @@ export class Joining {
       phase,
       bootstrapHash: probe.bootstrapHash,
       verdict: probe.verdict,
+      logPoint: logPointIn(probe),
       atMs: nowMs,
       needsMajorityOnly: probe.lastIndex === undefined || probe.isToldToFound === true,
       takesBeginnings: probe.beginning !== undefined,
@@ -128,6 +131,7 @@ export class Joining {
       phase,
       bootstrapHash: this.#hash,
       verdict,
+      logPoint: undefined,
       atMs,
       needsMajorityOnly: false,
       takesBeginnings: false,
@@ -199,7 +203,7 @@ export class Joining {
     const silent = new Set(others);
     for (const [node, answer] of this.#answers) {
       if (nowMs - answer.atMs > ANSWER_VALID_MS) continue;
-      if (answer.verdict === 'admitted') return { type: 'admitted' };
+      if (answer.verdict === 'admitted') return { type: 'admitted', admission: answer.logPoint };
       if (answer.verdict === 'another-instance') refusing = node;
       if (!others.includes(node)) continue;
       silent.delete(node);

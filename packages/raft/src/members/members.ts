@@ -2,6 +2,7 @@ import type { Configuration } from '../core/configuration.ts';
 import type { EntryRun } from '../core/entry-run.ts';
 import type { NodeId, Term } from '../core/ids.ts';
 import { isMember, membersOf, NO_MEMBERS } from '../core/membership.ts';
+import type { Message } from '../core/message.ts';
 import type { RaftStatus } from '../core/options.ts';
 import type { RaftNode } from '../core/raft-node.ts';
 import type { LogStorage, Recovered } from '../log/storage.ts';
@@ -9,7 +10,7 @@ import { StorageError, toStorageError } from '../log/storage-error.ts';
 import type { Epoch } from '../node/epoch.ts';
 import type { PeerIdentity, PeerVerdict } from '../node/transport.ts';
 import type { CopyDetector } from './copy-detector.ts';
-import { Registry, registrationEntry } from './registry.ts';
+import { firstRegistrationIn, Registry, registrationEntry } from './registry.ts';
 
 export interface MembersOptions {
   /** This node's name. */
@@ -18,6 +19,7 @@ export interface MembersOptions {
   readonly epoch: Epoch;
   /** Checks whether this node's own data directory is a copy. */
   readonly copyDetector: CopyDetector;
+  readonly unappliedEntries: () => readonly EntryRun[];
   readonly storageFailed: (error: Error) => void;
 }
 
@@ -36,7 +38,7 @@ interface Shown {
 type Start = Pick<PeerIdentity, 'incarnation' | 'start'>;
 type RefusalCode = Extract<PeerVerdict, { readonly accept: false }>['code'];
 
-/** Number of peer data directories whose latest process start is remembered. The oldest record is evicted first. */
+/** Size limit of each map that also has former members. */
 const DIRECTORIES_MAX = 1000;
 
 /**
@@ -51,6 +53,10 @@ export class Members {
    * The data directory that each node last reported. Includes this node, but not members that have left the cluster.
    */
   readonly #shown = new Map<NodeId, Shown>();
+  /** The directory that each removed member last reported. Its connection may still be open after a replacement. */
+  readonly #departed = new Map<NodeId, string>();
+  /** For each name, the latest term in which it requested this node's vote, and the directory that did so. */
+  readonly #candidates = new Map<NodeId, { readonly term: Term; readonly instanceId: string | undefined }>();
   /** The latest known process start of each data directory, by directory ID. */
   readonly #starts = new Map<string, Start>();
   /** The term in which this node last proposed to register the directory of each member. */
@@ -104,6 +110,8 @@ export class Members {
     this.#own = { ...own, runs: [] };
     this.#clusterId = own.clusterId;
     this.#shown.set(this.#options.id, { instanceId: own.instanceId, clusterId: own.clusterId, isMissed: false });
+    const { term, votedFor } = own.hardState;
+    if (votedFor !== undefined) this.#candidates.set(votedFor, { term, instanceId: undefined });
     this.registry.reset();
   }
 
@@ -147,8 +155,11 @@ export class Members {
     this.#registered = undefined;
     for (const node of this.registry.takeDeparted()) {
       this.#proposed.delete(node);
-      // Forget the removed member's data directory, because the member may rejoin with another one.
-      if (node !== this.#options.id) this.#shown.delete(node);
+      const shown = this.#shown.get(node);
+      if (node === this.#options.id || shown === undefined) continue;
+      // Do not register this directory again without a new handshake, because the member may rejoin with another one.
+      this.#shown.delete(node);
+      setBounded(this.#departed, node, shown.instanceId);
     }
     this.learnClusterId();
     return true;
@@ -208,14 +219,45 @@ export class Members {
   }
 
   /**
-   * Whether a node's data directory differs from the one that the applied log registers under its name. Also true for
-   * this node while it waits for `activate`, or while its directory may be a copy.
+   * Whether a node's data directory differs from the one that the log registers under its name. Also true for this
+   * node while it waits for `activate`, or while its directory may be a copy.
    */
   isReplaced(node: NodeId): boolean {
-    const { id, copyDetector } = this.#options;
-    const shown = this.#shown.get(node);
+    const { id, copyDetector, unappliedEntries } = this.#options;
     if (node === id && (this.#isPending || !copyDetector.isOver)) return true;
-    return shown !== undefined && this.registry.knowsAnother(node, shown.instanceId);
+    const instanceId = this.#directoryOf(node);
+    if (instanceId === undefined) return false;
+    // A founder that was never registered is succeeded without a change of the configuration. Nothing then forces a
+    // candidate to apply the successor's registration, so that entry takes effect as soon as it is in the log.
+    const registered = this.registry.instanceOf(node) ?? firstRegistrationIn(unappliedEntries(), node);
+    return registered !== undefined && registered !== instanceId;
+  }
+
+  /**
+   * Returns whether Raft may process a message. Call it once, when the message arrives: a message has only its sender's
+   * name, and another directory may have connected under that name by the next turn.
+   */
+  receive(message: Message): boolean {
+    const { from, term } = message;
+    if (this.isForeign(from)) return false;
+    // A refusal passes, because its term may have to depose this node.
+    if (isSupport(message)) return !this.isReplaced(from);
+    if (message.type !== 'vote-request' || message.preVote) return true;
+    // Raft would repeat its vote for the same name. A candidate asks once in a term, so this may be another directory.
+    if (term <= (this.#candidates.get(from)?.term ?? 0)) return false;
+    setBounded(this.#candidates, from, { term, instanceId: this.#directoryOf(from) });
+    return true;
+  }
+
+  /** False for a vote if another directory has connected under the candidate's name while the vote was being stored. */
+  maySend(message: Message): boolean {
+    if (message.type !== 'vote-response' || message.preVote || !message.granted) return true;
+    const candidate = this.#candidates.get(message.to);
+    return candidate?.term === message.term && candidate.instanceId === this.#directoryOf(message.to);
+  }
+
+  #directoryOf(node: NodeId): string | undefined {
+    return this.#shown.get(node)?.instanceId ?? this.#departed.get(node);
   }
 
   /** Whether the peer has reported that it belongs to another cluster. */
@@ -241,8 +283,7 @@ export class Members {
       seen.incarnation < incarnation ||
       (seen.incarnation === incarnation && seen.start === undefined)
     ) {
-      this.#starts.set(instanceId, { incarnation, start });
-      if (this.#starts.size > DIRECTORIES_MAX) this.#starts.delete(this.#starts.keys().next().value as string);
+      setBounded(this.#starts, instanceId, { incarnation, start });
     }
   }
 
@@ -260,7 +301,8 @@ export class Members {
     const configuration = status?.configuration ?? NO_MEMBERS;
     const registered = this.registry.instanceOf(peer);
     // This node's record of the members' data directories may be stale if it has no leader, or its leader is this peer.
-    const isLedByOthers = leader !== undefined && leader !== peer;
+    // The name alone does not make it the leader: a replaced directory would keep taking over its successor's link.
+    const isLedByOthers = leader !== undefined && (leader !== peer || this.#directoryOf(peer) !== instanceId);
     // If the registry may be stale, accept an unregistered directory that may have replaced the registered one. That is
     // plausible if the directory has a cluster ID (so a leader once admitted it) and was never removed.
     const mayBeLater = !isLedByOthers && clusterId !== undefined && !this.registry.hasRemoved(instanceId);
@@ -287,8 +329,10 @@ export class Members {
     }
     const known = this.#shown.get(peer)?.instanceId;
     // Refuse a voter that returns with a different data directory before its first one was registered in the log. It
-    // may have voted with the first directory, and could now vote twice.
+    // may have voted with the first directory, and could now vote twice. But if this node lags, the first directory may
+    // have been a replaced one, and this one its leader.
     if (
+      !mayBeLater &&
       registered === undefined &&
       known !== undefined &&
       known !== instanceId &&
@@ -304,6 +348,19 @@ export class Members {
     }
     return { accept: true };
   }
+}
+
+/** Whether the message counts toward a quorum. */
+function isSupport(message: Message): boolean {
+  if (message.type === 'append-response') return message.success;
+  return message.type === 'vote-response' ? message.granted : message.type === 'heartbeat-response';
+}
+
+/** Above `DIRECTORIES_MAX`, evicts the entry that was set longest ago. */
+function setBounded<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
+  map.delete(key);
+  map.set(key, value);
+  if (map.size > DIRECTORIES_MAX) map.delete(map.keys().next().value as Key);
 }
 
 function refuse(code: RefusalCode, reason: string): PeerVerdict {

@@ -2,7 +2,7 @@ import type { NodeId } from '../core/ids.ts';
 import { InvariantViolation } from '../core/invariant.ts';
 import type { RaftStatus } from '../core/options.ts';
 import type { CompleteDriverOptions } from '../node/driver-defaults.ts';
-import type { JoinPhase, JoinProbe, PeerIdentity, Transport } from '../node/transport.ts';
+import type { JoinPhase, JoinProbe, Transport } from '../node/transport.ts';
 import type { TurnLoop } from '../node/turn-loop.ts';
 import type { CopyDetector } from './copy-detector.ts';
 import { bootstrapHash } from './founding.ts';
@@ -61,13 +61,17 @@ export class Probes {
     this.#send(this.#parts.options.initialCluster, 'join-answer');
   }
 
-  answer(to: NodeId, { instanceId }: PeerIdentity): void {
+  answer(to: NodeId, { identity: { instanceId }, phase }: JoinProbe): void {
     const { dependencies, members, loop } = this.#parts;
     const { registry } = members;
     const status = loop.node?.status();
     const isAdmitted = registry.instanceOf(to) === instanceId && status?.role === 'leader' && status.isReady;
     const verdict = registry.knowsAnother(to, instanceId) ? 'another-instance' : isAdmitted ? 'admitted' : 'undecided';
-    dependencies.transport.sendProbe(to, this.#probe('join-answer', verdict));
+    const answer = this.#probe('join-answer', verdict);
+    // Admit an empty directory at a committed entry, so that it can vote for every node that may lead next. A copy needs
+    // the end of the log, because its original may have acknowledged that.
+    const lastIndex = isAdmitted && phase === 'empty' ? status.commitIndex : answer.lastIndex;
+    dependencies.transport.sendProbe(to, { ...answer, lastIndex });
   }
 
   #send(nodes: Iterable<NodeId>, type: JoinProbe['type']): void {

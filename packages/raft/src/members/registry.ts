@@ -55,6 +55,18 @@ export function registrationEntry(node: NodeId, instanceId: string): Uint8Array 
   return entryOf({ node, instanceId });
 }
 
+/** Returns the first data directory that these entries register under the name `node`. */
+export function firstRegistrationIn(runs: readonly EntryRun[], node: NodeId): string | undefined {
+  for (const run of runs) {
+    for (let index = run.firstIndex; index <= run.lastIndex; index++) {
+      if (run.kindOf(index) !== ENTRY_KIND.registration) continue;
+      const fields = parseObject(run.entry(index).subarray(1));
+      if (fields?.['node'] === node && typeof fields['instanceId'] === 'string') return fields['instanceId'];
+    }
+  }
+  return undefined;
+}
+
 /** Returns the entry that records a member's address. */
 export function addressEntry(node: NodeId, address: MemberAddress): Uint8Array {
   return entryOf({ node, peer: address.peer, client: address.client, given: address.isGiven });

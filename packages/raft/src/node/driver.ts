@@ -90,7 +90,14 @@ class Driver implements ManualDriver {
     this.#reporter = reporter;
     this.#condition = new Condition(reporter);
     this.#copyDetector = new CopyDetector(id, complete.hasCopyCheck);
-    this.#members = new Members({ id, storage, epoch, copyDetector: this.#copyDetector, storageFailed });
+    this.#members = new Members({
+      id,
+      storage,
+      epoch,
+      copyDetector: this.#copyDetector,
+      unappliedEntries: () => this.#loop.node?.unappliedEntries ?? [],
+      storageFailed,
+    });
     const { registry } = this.#members;
     this.#joining = new Joining(complete, electionTimeoutMs);
     const applyLoop = new ApplyLoop({

@@ -294,7 +294,8 @@ export class Lifecycle {
       // Start without the initial configuration, even if this node is in it. The cluster may have replaced it long ago,
       // and empty nodes that restart together could use it to elect a second leader. The leader replicates the current
       // configuration with the log.
-      this.#startNode(recovered);
+      const { admission } = decision;
+      this.#startNode({ ...recovered, hardState: { ...recovered.hardState, ...(admission && { admission }) } });
       return;
     }
     const begun = epoch.current;

@@ -39,7 +39,7 @@ export class PeerHandler implements TransportHandler {
 
   readonly onMessage = (message: Message): void => {
     const { condition, members, copyDetector, loop } = this.#parts;
-    if (!copyDetector.accepts(message) || members.isForeign(message.from)) return;
+    if (!copyDetector.accepts(message) || !members.receive(message)) return;
     // Ignore a `snapshot-request` from a peer: it would have no content to install. The driver creates this message
     // locally once it has received a whole snapshot.
     if (message.type === 'snapshot-request') return;
@@ -63,7 +63,7 @@ export class PeerHandler implements TransportHandler {
     this.#remember(from, probe.identity);
     if (joining.isUnderWay) joining.heard(from, probe, nowMs);
     if (copyDetector.isOpen) copyDetector.onProbe(from, probe, nowMs);
-    if (probe.type === 'join-request') probes.answer(from, probe.identity);
+    if (probe.type === 'join-request') probes.answer(from, probe);
     loop.wake();
   };
 

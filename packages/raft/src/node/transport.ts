@@ -1,4 +1,5 @@
-import type { NodeId } from '../core/ids.ts';
+import type { LogIndex, NodeId, Term } from '../core/ids.ts';
+import type { LogPoint } from '../core/log.ts';
 import type { Message } from '../core/message.ts';
 
 /** One chunk of a snapshot transfer, or the acknowledgement that allows the next chunks. */
@@ -71,7 +72,10 @@ export interface JoinProbe {
    * `undecided`: anything else.
    */
   readonly verdict: 'admitted' | 'another-instance' | 'undecided';
-  /** Index of the sender's last log entry. Undefined from older versions. */
+  /**
+   * Index of the sender's last log entry. A leader that admits an empty directory sends its commit index instead.
+   * Undefined from older versions.
+   */
   readonly lastIndex?: number | undefined;
   /** Term of the sender's last entry. Undefined from an empty node, and from versions before 0.3.0. */
   readonly lastTerm?: number | undefined;
@@ -83,6 +87,12 @@ export interface JoinProbe {
    * `used`, because older versions would bootstrap a second cluster together with a `fresh` node.
    */
   readonly beginning?: number | undefined;
+}
+
+/** Returns the entry that a probe reports. Undefined from an empty node, and from versions before 0.3.0. */
+export function logPointIn({ lastIndex, lastTerm }: JoinProbe): LogPoint | undefined {
+  if (lastIndex === undefined || lastTerm === undefined) return undefined;
+  return { index: lastIndex as LogIndex, term: lastTerm as Term };
 }
 
 /** Every kind of message that a transport carries. */

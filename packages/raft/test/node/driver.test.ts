@@ -833,6 +833,12 @@ describe('bootstrap and membership', () => {
     const { handler } = behind.driver;
     const [ofLeader, ofThird] = [replaced(leader), replaced(third)];
     expect(handler.onPeerIdentity(third.id, ofThird)).toMatchObject({ code: 'another-instance' });
+    // The leader's directory first connects while no leader is known, and then again as the leader.
+    handler.onLinkClosed(leader.id);
+    await cluster.clock.advance(0);
+    expect(handler.onPeerIdentity(leader.id, ofLeader)).toEqual({ accept: true });
+    await cluster.clock.advance(500);
+    expect(behind.driver.status().leader).toBe(leader.id);
     expect(handler.onPeerIdentity(leader.id, ofLeader)).toEqual({ accept: true });
     for (const other of [leader, third]) cluster.end(other.id, 'kill');
     await cluster.clock.advance(3000);

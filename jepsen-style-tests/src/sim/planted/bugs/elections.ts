@@ -26,9 +26,9 @@ export const ELECTIONS_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         module: NODE_STATE,
-        find: 'return { term: this.#term, votedFor: this.#votedFor, commitIndex: this.#commitIndex };',
+        find: 'state = { term: this.#term, votedFor: this.#votedFor, commitIndex: this.#commitIndex };',
         replace:
-          'return { term: this.#term, votedFor: this.#votedFor === this.id ? undefined : this.#votedFor, commitIndex: this.#commitIndex };',
+          'state = { term: this.#term, votedFor: this.#votedFor === this.id ? undefined : this.#votedFor, commitIndex: this.#commitIndex };',
       },
     ],
     shownBy: { world: 'raft', seed: 1 },

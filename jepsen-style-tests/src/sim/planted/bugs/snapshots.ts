@@ -27,7 +27,7 @@ export const SNAPSHOTS_BUGS: readonly PlantedBug[] = [
       },
       {
         module: 'raft/dist/members/members',
-        find: 'if (registered === undefined && known !== undefined &&',
+        find: 'if (!mayBeLater && registered === undefined && known !== undefined &&',
         replace: 'if (incarnation < 0 && known !== undefined &&',
       },
       {
@@ -48,8 +48,8 @@ export const SNAPSHOTS_BUGS: readonly PlantedBug[] = [
         replace: 'if (isSettled)',
       },
       {
-        module: 'raft/dist/core/node-state',
-        find: 'return this.options.isReplaced?.(node) ?? false;',
+        module: 'raft/dist/members/members',
+        find: 'return registered !== undefined && registered !== instanceId;',
         replace: 'return false;',
       },
     ],
