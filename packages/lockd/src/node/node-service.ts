@@ -85,6 +85,10 @@ export class NodeService {
       peerAddress: own.peer,
       members: () => addresses.members(),
       hasRemoved: (instanceId) => driver.hasRemoved(instanceId) && driver.isConfigurationConfirmed(),
+      isReplaced: (peer, instanceId) => {
+        const { leader } = driver.status();
+        return leader !== undefined && leader !== peer && (driver.instanceOf(peer) ?? instanceId) !== instanceId;
+      },
       standing: () => driver.standing(),
       onOtherCluster: (clusterId, hello) => guard.onContact(clusterId, hello),
       app: {

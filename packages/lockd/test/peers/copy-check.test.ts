@@ -1,14 +1,10 @@
 import { nodeId } from '@lockd/raft';
-import { LogStore } from '@lockd/raft/node';
-import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
+import { type Chance, newDisk, type SimulatedDisk } from '@lockd/raft/testing';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
-import type { ServiceConfiguration, ServiceEnvironment } from '../../src/node/environment.ts';
-import type { NodeService } from '../../src/node/node-service.ts';
-import { silentLogger } from '../../src/support/log.ts';
-import { Internet } from '../../src/testing/internet.ts';
-import { addressesOf, openNode, peerAddressOf, startNode } from '../../src/testing/simulated-node.ts';
-import { VirtualTime } from '../../src/testing/virtual-time.ts';
+import type { Internet } from '../../src/testing/internet.ts';
+import { addressesOf, peerAddressOf } from '../../src/testing/simulated-node.ts';
+import type { VirtualTime } from '../../src/testing/virtual-time.ts';
+import { type HostedNode as Node, type SimulatedHosts, simulatedHosts } from '../support/simulated-hosts.ts';
 
 /** Longer than every timeout that ends a doubt. */
 const LONG_MS = 12_000;
@@ -17,48 +13,8 @@ const AT_ONCE_MS = 100;
 let time: VirtualTime;
 let internet: Internet;
 let chance: Chance;
+let start: SimulatedHosts['start'];
 let original: Node;
-
-type Node = Awaited<ReturnType<typeof start>>;
-
-async function start(
-  host: string,
-  disk = newDisk(time, chance, () => 0, host),
-  settings: Partial<ServiceConfiguration> = {},
-  environment: Partial<ServiceEnvironment> = {},
-) {
-  const process = new SimulatedProcess(host, time, { originMs: 0, ratePpm: 0 });
-  const party = { host, process, usesPromises: false };
-  const newId = (): string => `${chance.below(1_000_000_000)}`;
-  const storage = new LogStore(diskOf(process, disk.mount(), time), process.clock, {
-    newInstanceId: newId,
-    latestFormat: LATEST_LEVEL,
-  });
-  const opening = openNode(
-    internet,
-    party,
-    { name: 'n1', initialCluster: addressesOf(['n1']), ...settings },
-    {
-      log: silentLogger,
-      random: chance.below,
-      storage,
-      newClusterId: newId,
-      pid: 0,
-      onFatal: (reason) => time.fail(new Error(reason)),
-      ...environment,
-    },
-  );
-  time.touch();
-  await time.pass(10);
-  const service: NodeService = await opening;
-  startNode(internet, party, service);
-  const kill = (): void => {
-    process.die();
-    internet.ended(process, 'closed');
-    disk.kill();
-  };
-  return { service, driver: service.driver, disk, party, kill };
-}
 
 function copyOf({ disk }: Node): SimulatedDisk {
   const copy = newDisk(time, chance, () => 0, 'copy');
@@ -86,10 +42,7 @@ async function outcome({ service }: Node, withinMs: number): Promise<string | nu
 }
 
 beforeEach(async () => {
-  time = new VirtualTime();
-  chance = Chance.of(1, 'copies');
-  const shape = { minDelayUs: 1000, maxDelayUs: 1000, retransmitPerMille: 0, extraDelayUs: 0 };
-  internet = new Internet(time, chance, shape, { add: () => {} });
+  ({ time, chance, internet, start } = simulatedHosts('copies'));
   original = await start('n1');
   await time.pass(1000);
 });
