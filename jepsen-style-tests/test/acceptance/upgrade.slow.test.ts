@@ -1,6 +1,7 @@
 import { connect } from '@lockd/client';
-import { LOCKD_BIN, Release, upgradesSince } from '@lockd/testkit';
+import { LOCKD_BIN, lockd, Release, upgradesSince, WAIT_MS } from '@lockd/testkit';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { LockLoad } from '../support/lock-load.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 import { checkRollingUpgrade, roll } from '../support/rolling-upgrade.ts';
 
@@ -28,6 +29,35 @@ test.for(upgradesSince('0.1.0'))(
     const earlier = new Release(version);
     onTestFinished(() => earlier.remove());
     await checkRollingUpgrade(earlier, LEVELS[version] ?? 3);
+  },
+);
+
+test.for(['leader', 'newcomer'])(
+  'a member is replaced under load while the %s runs 0.14.0',
+  { timeout: 120_000 },
+  async (role) => {
+    const earlier = new Release('0.14.0');
+    onTestFinished(() => earlier.remove());
+    await withRealCluster(
+      async ({ cluster, endpoints }) => {
+        const load = await LockLoad.start(endpoints, { clients: 2, workers: 4, names: 3 });
+        const run = (...args: string[]) => lockd(...args, '--endpoints', endpoints.join());
+        const name = cluster.followers()[0] as string;
+        const node = cluster.node(name);
+        await node.kill();
+        cluster.wipe(name);
+        node.bin = role === 'newcomer' ? earlier.bin : LOCKD_BIN;
+        await node.start();
+        expect(await run('member', 'replace', name)).toMatchObject({ code: 0 });
+        expect(await cluster.waitForHealth(WAIT_MS)).toBe(true);
+        expect(await run('transfer-leader', name)).toMatchObject({ code: 0 });
+        const { grants } = load.ledger;
+        await expect.poll(() => load.ledger.grants).toBeGreaterThan(grants + 10);
+        await load.stop();
+        expect(load.ledger.violations).toEqual([]);
+      },
+      { bin: role === 'leader' ? earlier.bin : LOCKD_BIN },
+    );
   },
 );
 

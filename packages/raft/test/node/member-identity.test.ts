@@ -1,8 +1,9 @@
 /** A data directory counts under its name only from its own admission until its successor's registration. */
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ConfigurationChange } from '../../src/core/configuration.ts';
 import { type LogIndex, nodeId, type ReadRound, type Term } from '../../src/core/ids.ts';
 import type { Message } from '../../src/core/message.ts';
+import { LogStore } from '../../src/log/log-store.ts';
 import type { DriverOptions } from '../../src/node/driver-options.ts';
 import type { PeerIdentity } from '../../src/node/transport.ts';
 import { Cluster, type Member } from './cluster.ts';
@@ -189,6 +190,24 @@ describe('before its admission', () => {
     await site.grow('n2');
     for (const id of ['n1', 'n2']) await site.restart(id);
     expect(await site.everLeads('n1')).toBe(true);
+  });
+
+  test('a newcomer whose storage does not keep the admission restarts, catches up and leads', async () => {
+    const persist = LogStore.prototype.persist;
+    const spy = vi.spyOn(LogStore.prototype, 'persist').mockImplementation(function (this: LogStore, duty) {
+      if (duty.hardState === undefined) return persist.call(this, duty);
+      const { term, votedFor, commitIndex } = duty.hardState;
+      return persist.call(this, { ...duty, hardState: { term, votedFor, commitIndex } });
+    });
+    onTestFinished(() => spy.mockRestore());
+    const site = new Site();
+    await site.found(['n1']);
+    propose(site.node('n1'), 'granted');
+    await site.admit('n2');
+    await site.restart('n2');
+    await site.change('add-voter', 'n2');
+    await site.lead('n2');
+    expect(site.node('n2').machine.texts).toEqual(['granted']);
   });
 
   test('a late founder votes for a candidate that lacks uncommitted entries of the admitting leader', async () => {
