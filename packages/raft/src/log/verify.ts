@@ -22,6 +22,8 @@ export type Verdict =
       readonly votedFor: string | undefined;
       readonly snapshotIndex: LogIndex;
       readonly lastIndex: LogIndex;
+      /** Term of the entry at `lastIndex`. Compare logs by it, because a node can learn a later `term` without entries. */
+      readonly lastTerm?: Term;
       /** Number of entries after the snapshot. */
       readonly entries: number;
       readonly files: number;
@@ -57,6 +59,7 @@ export async function verifyDirectory(directory: string, latestFormat: number = 
       votedFor: hardState.votedFor,
       snapshotIndex: snapshot?.metadata.index ?? (0 as LogIndex),
       lastIndex: list.lastIndex,
+      lastTerm: list.lastTerm,
       entries: runs.reduce((sum, run) => sum + run.count, 0),
       files: files.length,
       byteLength: files.reduce((sum, file) => sum + file.byteLength, 0),

@@ -54,6 +54,7 @@ function describe(dataDir: string, verdict: Awaited<ReturnType<typeof verifyDire
         `The data directory ${dataDir} is intact, and contains everything that the node has acknowledged.`,
         `  instance ${verdict.instanceId} of cluster ${verdict.clusterId ?? '(not known yet)'}, started ${counted(verdict.starts, 'time')}`,
         `  term ${verdict.term}, log to index ${verdict.lastIndex}, snapshot at ${verdict.snapshotIndex}, ${counted(verdict.entries, 'entry', 'entries')} after it`,
+        `  last entry: term ${verdict.lastTerm}, index ${verdict.lastIndex}`,
         `  ${counted(verdict.files, 'file')}, ${(verdict.byteLength / 1_048_576).toFixed(1)} MiB`,
         ...verdict.leftovers.map((name) => `  left over, will be removed at the next start: ${name}`),
         ...(verdict.quarantine === undefined
