@@ -10,6 +10,7 @@ import type { Clock } from '../../support/clock.ts';
 import { askNode, type NodeAnswer } from '../../support/node-connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import type { Access } from './access.ts';
+import { findRivalLeaders, mayBeOneProcess } from './rival-leaders.ts';
 
 /** One node in `lockd status -o json`. Fields that only the node itself knows are null if it is unreachable. */
 export interface StatusRow {
@@ -65,6 +66,8 @@ export interface ClusterStatus {
   readonly term: number | null;
   readonly clusterId: string | null;
   readonly nodes: readonly StatusRow[];
+  /** Names two leaders of this cluster that can both grant locks, and the remedy. Absent if none were found. */
+  readonly splitBrain?: string;
   /**
    * The access file entry of this command's credential, and in `usage` the quota usage of all credentials. Both come
    * from the leader, if it responds.
@@ -103,9 +106,10 @@ export async function clusterStatusBy(
 ): Promise<ClusterStatus> {
   const answers = new Map<string, NodeAnswer>();
   const deadlineMs = clock.nowMs() + TIMEOUT_MS;
+  const askInTime = (address: string): Promise<NodeAnswer> =>
+    askAt(address, Math.max(MIN_TIMEOUT_MS, Math.round((deadlineMs - clock.nowMs()) / 100) * 100));
   const ask = async (address: string): Promise<readonly NamedMember[]> => {
-    const timeoutMs = Math.max(MIN_TIMEOUT_MS, Math.round((deadlineMs - clock.nowMs()) / 100) * 100);
-    const answer = await askAt(address, timeoutMs);
+    const answer = await askInTime(address);
     answers.set(address, answer);
     if (!answer.isReachable) return [];
     const { clusterId: namedBy, members } = answer.status;
@@ -123,6 +127,7 @@ export async function clusterStatusBy(
     return members;
   };
   const discovered = (await Promise.all([...given].map(membersNamedBy))).flat();
+  const splitBrain = await findRivalLeaders(answers, askInTime);
 
   const clusterIds = [...answers.values()].flatMap((answer) =>
     answer.isReachable ? (answer.status.clusterId ?? []) : [],
@@ -132,6 +137,7 @@ export async function clusterStatusBy(
   const keyOf = (name: string, cluster: string | null): string => JSON.stringify([cluster ?? clusterIds[0], name]);
   const rows = new Map<string, StatusRow>();
   const copies: StatusRow[] = [];
+  const processes = new Map<string, NodeStatus[]>();
   let leader: NodeStatus | undefined;
   let newestTerm = -1;
   let clusterId: string | null = null;
@@ -141,9 +147,15 @@ export async function clusterStatusBy(
     const key = keyOf(status.name, status.clusterId);
     const row = reachableRow(status, address);
     const other = rows.get(key);
-    // A node on a copy of a member's data directory has that member's name. Show both, so that neither hides the other.
-    if (other !== undefined && isNotServing(other) !== isNotServing(row)) copies.push(isNotServing(row) ? row : other);
-    if (other === undefined || !isNotServing(row)) rows.set(key, row);
+    const namesakes = processes.get(key) ?? [];
+    processes.set(key, [...namesakes, status]);
+    // A replaced machine, or a node on a copied directory, has a member's name. Show both, with the member first.
+    if (other === undefined) rows.set(key, row);
+    else if (isNotServing(other) !== isNotServing(row) || !namesakes.some((seen) => mayBeOneProcess(seen, status))) {
+      const isMember = rankOf(row) > rankOf(other);
+      copies.push(isMember ? other : row);
+      if (isMember) rows.set(key, row);
+    } else if (namesakes.length === 1 && !isNotServing(row)) rows.set(key, row);
     clusterId ??= status.clusterId;
     newestTerm = Math.max(newestTerm, status.term);
     if (status.role === 'leader' && status.term >= (leader?.term ?? -1)) leader = status;
@@ -188,11 +200,24 @@ export async function clusterStatusBy(
   const statuses = [leader, ...[...answers.values()].map((answer) => (answer.isReachable ? answer.status : undefined))];
   const { credential, usage } = statuses.find((status) => Array.isArray(status?.usage)) ?? {};
   const term = newestTerm === -1 ? null : newestTerm;
-  return { leader: leaderName, term, clusterId, nodes, ...(credential && { credential }), ...(usage && { usage }) };
+  return {
+    leader: leaderName,
+    term,
+    clusterId,
+    nodes,
+    ...(splitBrain && { splitBrain }),
+    ...(credential && { credential }),
+    ...(usage && { usage }),
+  };
 }
 
 export function isNotServing({ role }: StatusRow): boolean {
   return role === 'joining' || role === 'damaged' || role === 'quarantined';
+}
+
+/** Of two nodes with one name, the member is the one that serves, and has the later commit. */
+function rankOf(row: StatusRow): number {
+  return isNotServing(row) ? -1 : (row.commitIndex ?? 0);
 }
 
 /** Explains why a member is unreachable. `answer` came from the member's advertised address. */

@@ -37,6 +37,11 @@ export async function statusCheck(
   status: ClusterStatus,
   settings: Settings,
 ): Promise<{ readonly check: Check; readonly exitCode: number }> {
+  if (status.splitBrain !== undefined)
+    return {
+      check: { ok: false, message: 'The check has failed: the cluster has two leaders.' },
+      exitCode: EXIT.failed,
+    };
   try {
     if (statusExitCode(status) !== EXIT.ok || status.leader === null)
       throw new CommandFailure('the endpoints do not belong to a single cluster with a leader', EXIT.unavailable);
@@ -81,7 +86,7 @@ export function judge(voters: readonly Voter[], nodes: readonly StatusRow[]): Ch
   const healthy: StatusRow[] = [];
   const problems: string[] = [];
   for (const { name, hasStored } of voters) {
-    // Use the first row with this name. A later one is a node that runs on a copy of the data directory.
+    // Use the first row with this name. A later one is a replaced machine, or runs on a copied data directory.
     const row = nodes.find((node) => node.name === name);
     const problem = problemOf(row, hasStored);
     if (problem !== undefined) problems.push(`${name} ${problem}`);

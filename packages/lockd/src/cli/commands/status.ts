@@ -38,7 +38,8 @@ export async function showStatus(settings: Settings): Promise<number> {
     ? await (await import('./status-check.ts')).statusCheck(status, settings)
     : { check: undefined, exitCode: statusExitCode(status) };
   const nodes = status.nodes.map((row) => ({ ...row, errorCode: undefined }));
-  if (settings.isJson) printJson({ ...status, nodes, warnings: warningsOf(status), check });
+  const warnings = [status.splitBrain ?? [], warningsOf(status)].flat();
+  if (settings.isJson) printJson({ ...status, nodes, warnings, check });
   else {
     process.stdout.write(describeStatus(status, peersOf(settings) !== undefined));
     if (check !== undefined) print(check.message);
@@ -69,9 +70,10 @@ export function describeStatus(status: ClusterStatus, usesPeers = false): string
   const advice = status.nodes.some(({ errorCode }) => errorCode === 'LOCKD_UNAUTHORIZED')
     ? 'Authentication has failed'
     : `Check ${settingsToCheck}`;
+  const error = clusters.size > 1 ? describeClusters(clusters) : status.splitBrain;
   const verdict =
-    clusters.size > 1
-      ? `Error: ${describeClusters(clusters)}.`
+    error !== undefined
+      ? `Error: ${error}.`
       : status.leader !== null
         ? `${status.leader} is the leader in term ${status.term}.`
         : reachable === 0
