@@ -26,7 +26,7 @@ export interface Cluster {
     | 'makeSnapshot'
   >;
   /** The addresses at which this node and its clients reach the members. */
-  readonly addresses: Pick<PeerAddresses, 'peerAddressOf' | 'clientAddressOf'>;
+  readonly addresses: Pick<PeerAddresses, 'peerAddressOf' | 'advertisedBy' | 'clientAddressOf'>;
   readonly levels: Pick<LevelKeeper, 'current' | 'verdict' | 'raise'>;
   readonly guard?: Pick<SplitBrainGuard, 'bootstrapWarning'>;
   /** Whether the members are embedded instances. */

@@ -264,6 +264,7 @@ function listMembers(cluster: Cluster): AdminAnswer {
     isLeader: name === cluster.self,
     reachable: isReachable(cluster, name),
     peer: cluster.addresses.peerAddressOf(name) ?? null,
+    advertisedPeer: cluster.addresses.advertisedBy(name) ?? null,
     client: cluster.addresses.clientAddressOf(name) ?? null,
     instance: cluster.driver.instanceOf(name) ?? null,
     ...replicationOf(cluster, name),

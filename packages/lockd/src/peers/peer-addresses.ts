@@ -56,6 +56,12 @@ export class PeerAddresses {
     return this.#own?.peer;
   }
 
+  /** The address that a member advertised when it last connected. An operator may have set another one. */
+  advertisedBy(node: NodeId): string | undefined {
+    const { self, transport } = this.#dependencies;
+    return node === self ? this.#own?.peer : transport.peerAddressOf(node);
+  }
+
   peerAddressOf(node: NodeId): string | undefined {
     return this.addressesOf(node)[0];
   }
@@ -164,7 +170,7 @@ export class PeerAddresses {
     for (const member of members) {
       const known = driver.addressOf(member);
       if (known?.isGiven === true) continue;
-      const peer = member === self ? own.peer : transport.peerAddressOf(member);
+      const peer = this.advertisedBy(member);
       const client = member === self ? own.client : transport.clientAddressOf(member);
       if (peer === undefined || (known?.peer === peer && known.client === client)) continue;
       const words = `${status.term} ${peer} ${client ?? ''}`;

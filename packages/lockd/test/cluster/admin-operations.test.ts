@@ -46,6 +46,7 @@ class FakeCluster {
   progressOf = (name: NodeId): MemberProgress | undefined => this.progress.get(name);
   isConfigurationConfirmed = (): boolean => this.isConfirmed;
   peerAddressOf = (name: NodeId): string | undefined => this.addresses.get(name)?.peer ?? `${name}:7201`;
+  advertisedBy = (name: NodeId): string => `${name}:7201`;
   clientAddressOf = (): string | undefined => undefined;
   makeSnapshot = (): void => {};
 

@@ -1,10 +1,11 @@
 import { renameSync, rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { until } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { replaceMember } from '../../src/cli/commands/member.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { TestNodes } from '../support/nodes.ts';
+import { runMain } from '../support/run-main.ts';
 
 test('lockd member replace does not mistake the damaged node, which is still running, for its replacement', async () => {
   const cluster = await TestNodes.start(3);
@@ -27,4 +28,40 @@ test('lockd member replace does not mistake the damaged node, which is still run
   rmSync(cluster.dataDirOf(name), { recursive: true, force: true });
   await cluster.startNode(name);
   expect(await replaced).toBe(0);
+});
+
+test('lockd member replace fails if the old node rejoins instead of one at the new address, and its advice works', {
+  tags: 'thorough',
+}, async () => {
+  const cluster = await TestNodes.start(3);
+  onTestFinished(() => cluster.stop());
+  const { clientUrl } = await cluster.leader();
+  const { name } = await cluster.follower();
+  const [port] = (await freePorts(1)) as [number];
+  const peer = `127.0.0.1:${port}`;
+  const lockd = (...args: string[]) => runMain(...args, '--endpoints', clientUrl);
+  const listed = async () =>
+    JSON.parse((await lockd('member', 'list', '-o', 'json')).stdout).members.find(
+      (member: { name: string }) => member.name === name,
+    );
+  await until('its registration', async () => (await listed()).instance !== null);
+  const old = await listed();
+
+  expect(await lockd('member', 'replace', name, '--peer', peer)).toMatchObject({
+    code: 1,
+    stdout: '',
+    stderr: expect.stringContaining(`the node with the old data directory still runs at ${old.peer}`),
+  });
+  expect(await listed()).toMatchObject({ role: 'voter', instance: old.instance, peer: old.peer });
+
+  await cluster.stopNode(name);
+  await cluster.startNode(name, {
+    dataDir: cluster.dataDirOf('new'),
+    listenPeer: { host: '127.0.0.1', port },
+    advertisePeer: peer,
+  });
+  expect(await lockd('member', 'replace', name, '--peer', peer)).toMatchObject({
+    code: 0,
+    stdout: `${name} is a voter again, with a new data directory.\n`,
+  });
 });

@@ -1,8 +1,9 @@
 import { type AdminAnswer, printable, printableJson, withoutSecrets } from '@lockd/client/protocol';
+import { refused } from '../../cluster/admin-operation.ts';
 import { clientUrl, clientUrlProblem, hostPortProblem } from '../../config/addresses.ts';
 import { pause, realClock } from '../../support/clock.ts';
 import { askCluster } from '../client/admin-client.ts';
-import { EXIT } from '../common/exit-codes.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson, table } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 
@@ -14,6 +15,10 @@ interface Member {
   readonly reachable: boolean;
   readonly peer: string | null;
   readonly client: string | null;
+  /** The address that the member itself advertises. Absent before 0.15.0. */
+  readonly advertisedPeer?: string | null;
+  /** ID of the member's data directory. Null until the log registers one. */
+  readonly instance: string | null;
   readonly progress: number;
   readonly lag: number;
   /** Absent before 0.3.0, as is `isStalled`. */
@@ -105,7 +110,39 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
   if (settings.flag('learner'))
     return conclude(settings, added, `${name} is a learner. To promote it, run: lockd member promote ${name} --wait`);
   const answer = await promote(name, settings, true);
-  return conclude(settings, answer, `${name} is a voter again, with a new data directory.`);
+  if (!answer.ok) return conclude(settings, answer, '');
+  const voter = await findMember(name, settings);
+  const [formerId, id] = [member?.instance ?? undefined, voter?.instance ?? undefined];
+  if (formerId !== undefined && id !== undefined && id !== formerId)
+    return conclude(settings, answer, `${name} is a voter again, with a new data directory.`);
+
+  // The old node rejoins if it still runs. The directory is also the same if this command repeats a finished one.
+  const isSame = id !== undefined && id === formerId;
+  const advertised = voter?.advertisedPeer ?? undefined;
+  const place = advertised === undefined ? '' : ` at ${shownAddress(advertised)}`;
+  const remedy = `stop and disable it, start a node with an empty data directory at ${shownAddress(peer)}, and repeat this command`;
+  if (isSame && peer !== member?.peer && peer !== advertised) {
+    // The other members must keep dialing this voter where it runs.
+    if (advertised !== undefined && advertised === member?.peer)
+      await askCluster(settings, 'member-add', { name, peer: advertised, client: member.client });
+    const message = `${name} was not replaced: the node with the old data directory still runs${place}, and has its vote back. To replace it, ${remedy}`;
+    return conclude(settings, refused('old-directory', message, { name }), '');
+  }
+  const finding = isSame
+    ? `${name}${place} has the same data directory as before this command`
+    : `this command cannot tell whether ${name}${place} has a new data directory`;
+  const warning = [answer['warning'] ?? [], `${finding}. If that is the old node, ${remedy}`].flat().join('. ');
+  return conclude(settings, { ...answer, warning }, `${name} is a voter again.`);
+}
+
+/** Resolves to undefined if no leader responds, because that must not fail a replacement that is finished. */
+async function findMember(name: string, settings: Settings): Promise<Member | undefined> {
+  try {
+    return membersOf(await askCluster(settings, 'member-list')).find((member) => member.name === name);
+  } catch (error) {
+    if (error instanceof CommandFailure) return undefined;
+    throw error;
+  }
 }
 
 /** `lockd transfer-leader [NAME]` */

@@ -4,6 +4,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { promoteMember, removeMember, replaceMember } from '../../../src/cli/commands/member.ts';
 import { Settings } from '../../../src/cli/common/settings.ts';
+import { runMain } from '../../support/run-main.ts';
 
 let server: WebSocketServer | undefined;
 afterEach(() => server?.close());
@@ -50,4 +51,61 @@ test('lockd member remove warns that the cluster tolerates no failure if only tw
   const lines = said.mock.calls.map(([line]) => String(line));
   said.mockRestore();
   expect(lines.map((line) => line.includes('only while both n1 and n2 are running'))).toEqual([false, true]);
+});
+
+const OLD = { name: 'n3', peer: 'old:7201', instance: 'first' };
+const NEW = { name: 'n3', peer: 'new:7201', instance: 'second' };
+
+test.each([
+  {
+    when: 'it repeats a finished replacement',
+    before: [NEW],
+    after: { ...NEW, advertisedPeer: '10.0.0.4:7201' },
+    code: 0,
+    words: 'n3 at 10.0.0.4:7201 has the same data directory',
+  },
+  {
+    when: 'it was interrupted after the removal',
+    before: [],
+    after: { ...OLD, advertisedPeer: OLD.peer },
+    code: 0,
+    words: 'cannot tell whether n3 at old:7201 has a new',
+  },
+  {
+    when: 'it was interrupted before the registration',
+    before: [{ ...NEW, instance: null }],
+    after: NEW,
+    code: 0,
+    words: 'cannot tell whether n3 has a new',
+  },
+  {
+    when: 'the node has moved with its data',
+    before: [OLD],
+    after: { ...OLD, advertisedPeer: NEW.peer },
+    code: 0,
+    words: 'has the same data directory',
+  },
+  {
+    when: 'the old node rejoins under a leader that reports no advertised address',
+    before: [OLD],
+    after: OLD,
+    code: 1,
+    words: 'n3 was not replaced',
+  },
+])('lockd member replace claims no new data directory if $when', async ({ before, after, code, words }) => {
+  const [port] = (await freePorts(1)) as [number];
+  const lists = [before, [after]];
+  server = new WebSocketServer({ host: '127.0.0.1', port, handleProtocols: () => jsonCodec.subprotocol });
+  server.on('connection', (socket) => {
+    socket.on('message', (data) => {
+      const [[kind, , op]] = JSON.parse((data as Buffer).toString()) as [unknown[]];
+      const members = op === 'member-list' ? lists.shift() : undefined;
+      if (kind === 'admin') socket.send(JSON.stringify([['result', 1, { ok: true, members }]]));
+    });
+  });
+  expect(await runMain('member', 'replace', 'n3', '--peer', NEW.peer, '--endpoints', `127.0.0.1:${port}`)).toEqual({
+    code,
+    stdout: code === 0 ? 'n3 is a voter again.\n' : '',
+    stderr: expect.stringContaining(words),
+  });
 });
