@@ -85,9 +85,11 @@ export class NodeService {
       peerAddress: own.peer,
       members: () => addresses.members(),
       hasRemoved: (instanceId) => driver.hasRemoved(instanceId) && driver.isConfigurationConfirmed(),
-      isReplaced: (peer, instanceId) => {
+      maySucceed: (peer, { instanceId, clusterId }) => {
         const { leader } = driver.status();
-        return leader !== undefined && leader !== peer && (driver.instanceOf(peer) ?? instanceId) !== instanceId;
+        // Without a leader, this node may have missed the successor's registration.
+        if (leader === undefined) return clusterId !== undefined && !driver.hasRemoved(instanceId);
+        return leader !== peer && driver.instanceOf(peer) === instanceId;
       },
       standing: () => driver.standing(),
       onOtherCluster: (clusterId, hello) => guard.onContact(clusterId, hello),

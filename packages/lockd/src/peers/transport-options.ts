@@ -57,8 +57,8 @@ export interface TransportDependencies {
   readonly members: () => Readonly<Record<string, string>>;
   /** Whether the data directory with this id belonged to a member that was removed. */
   readonly hasRemoved: (instanceId: string) => boolean;
-  /** Whether another data directory is registered under this name, while this node has a leader of another name. */
-  readonly isReplaced?: (peer: NodeId, instanceId: string) => boolean;
+  /** Whether this data directory may be the successor of the one that is connected under its name. */
+  readonly maySucceed?: (peer: NodeId, identity: PeerIdentity) => boolean;
   /** Version of the program that this node runs. Sent to every peer. */
   readonly software: NodeVersion;
   /** Whether this node's disk is too full to grant locks. Sent to every peer, a few times a second. */

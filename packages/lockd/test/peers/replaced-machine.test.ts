@@ -3,7 +3,10 @@ import { expect, test } from 'vitest';
 import { addressesOf, peerAddressOf } from '../../src/testing/simulated-node.ts';
 import { simulatedHosts } from '../support/simulated-hosts.ts';
 
-test('a member that has missed a replacement gives up its link to the old machine, and connects to the new one', async () => {
+test.each([
+  ['another member', 'n1'],
+  ['the successor', 'n3'],
+])('a member that has missed a replacement gives up its link to the old machine, if %s leads', async (_, next) => {
   const { time, internet, start } = simulatedHosts('replacement');
   const initialCluster = addressesOf(['n1', 'n2', 'n3', 'n4', 'n5']);
   const found = (name: string) => start(name, undefined, { name, initialCluster });
@@ -27,9 +30,12 @@ test('a member that has missed a replacement gives up its link to the old machin
   const successor = await start('new', undefined, { name: 'n3', initialCluster: new Map(), join: addressesOf(['n1']) });
   await time.pass(6000);
   await change('add-voter');
+  leader.driver.transferLeadership(nodeId(next));
+  await time.pass(1000);
   expect(lagging.service.status().peers).toEqual(['n3']);
 
   internet.mendAll();
   await time.pass(20_000);
   expect(successor.service.status().peers).toEqual(['n1', 'n2', 'n4', 'n5']);
+  expect(lagging.driver.status().leader).toBe(next);
 });
