@@ -18,7 +18,7 @@ export async function findRivalLeaders(
   const witnesses = witnessesIn(answers).sort((one, other) => Number(leads(other)) - Number(leads(one)));
   for (const one of witnesses) {
     const cluster = witnesses.filter(({ clusterId }) => clusterId === one.clusterId);
-    const rival = cluster.find((other) => other.term === one.term && haveTwoLeaders(one, other));
+    const rival = cluster.find((other) => other.term === one.term && haveTwoLeaders(one, other, cluster));
     if (rival !== undefined) return describe(one, rival);
     const later = cluster.find(({ term }) => term > one.term);
     if (later === undefined || !hasQuorum(one, cluster)) continue;
@@ -46,10 +46,11 @@ function leads({ role }: Witness): boolean {
   return role === 'leader';
 }
 
-function haveTwoLeaders(one: Witness, other: Witness): boolean {
+function haveTwoLeaders(one: Witness, other: Witness, cluster: readonly Witness[]): boolean {
+  // An embedded instance may report the term or the leader that its discovery has found, instead of its node's.
+  if (one.isInstance === true && !(hasQuorum(one, cluster) && hasQuorum(other, cluster))) return false;
   if (leads(one) && leads(other)) return one.name !== other.name || !mayBeOneProcess(one, other);
-  // An embedded instance may report a leader of another term, which its discovery has found.
-  return one.leader !== other.leader && one.isInstance !== true;
+  return one.leader !== other.leader;
 }
 
 /** Whether `leader` leads, and a majority of its voters follow it in its term. */

@@ -43,6 +43,9 @@ test.each(
       node('n1', 3, 'n1', { members: voters('n1') }),
       node('n2', 4, 'n2'),
     ],
+    'two instances lead in one term, each with a quorum': ['n1', 'n2'].map((name) =>
+      node(name, 3, name, { members: voters(name), isInstance: true }),
+    ),
     'the leader of an earlier term keeps its quorum': [node('n1', 4, 'n1'), node('n2', 3, 'n2'), node('n3', 3, 'n2')],
   }),
 )('lockd status names a split brain, and --check fails, if %s', async (_, nodes) => {
@@ -66,6 +69,11 @@ test.each(
     'a candidate has a later term': [node('n1', 3, 'n1'), node('n2', 3, 'n1'), node('n3', 4, null)],
     'the leader responds at two addresses': [node('n1', 3, 'n1'), node('n1', 3, 'n1')],
     'the leaders belong to two clusters': [node('n1', 3, 'n1'), node('n2', 3, 'n2', { clusterId: 'other' })],
+    "a deposed instance reports its successor's term": [
+      node('n1', 4, 'n1', { isInstance: true }),
+      node('n2', 4, 'n2', { isInstance: true }),
+      node('n3', 4, 'n2', { isInstance: true }),
+    ],
     'an instance still reports a former leader': [
       node('n1', 4, 'n1', { isInstance: true }),
       node('n3', 4, 'n2', { isInstance: true }),
