@@ -19,6 +19,7 @@ export interface Cluster {
     | 'proposeAddress'
     | 'addressOf'
     | 'instanceOf'
+    | 'isReadmitted'
     | 'progressOf'
     | 'isConfigurationConfirmed'
     | 'isDiskStalled'

@@ -267,6 +267,7 @@ function listMembers(cluster: Cluster): AdminAnswer {
     advertisedPeer: cluster.addresses.advertisedBy(name) ?? null,
     client: cluster.addresses.clientAddressOf(name) ?? null,
     instance: cluster.driver.instanceOf(name) ?? null,
+    isReadmitted: cluster.driver.isReadmitted(name),
     ...replicationOf(cluster, name),
     /** Last entry that the leader knows to be on the member's disk. */
     matchIndex: name === cluster.self ? status.stableIndex : (cluster.driver.progressOf(name)?.matchIndex ?? 0),

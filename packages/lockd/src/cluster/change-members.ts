@@ -148,13 +148,8 @@ export class PromoteMember extends MemberChange {
     if (role === 'voter') return this.done(true);
     const { progress, lag } = replicationOf(cluster, node);
     if (cluster.driver.instanceOf(node) === undefined || !isReachable(cluster, node)) {
-      return refused(
-        'not-connected',
-        `${node} is not connected to the leader: start it, stop any machine that was replaced, and then promote it`,
-        {
-          progress,
-        },
-      );
+      const message = `${node} is not connected to the leader: start it, and then promote it. If it runs, check that no replaced machine runs too`;
+      return refused('not-connected', message, { progress });
     }
     const isReplicating = cluster.driver.progressOf(node)?.state === 'replicate' && !isStalled(cluster, node);
     if (!isReplicating || lag > OPERATION_LIMITS.promoteLagEntries) {

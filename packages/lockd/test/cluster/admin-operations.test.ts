@@ -43,6 +43,7 @@ class FakeCluster {
   condition = (): NodeCondition => (this.hasPart ? 'serving' : 'joining');
   addressOf = (name: NodeId): MemberAddress | undefined => this.addresses.get(name);
   instanceOf = (name: NodeId): string | undefined => this.instances.get(name);
+  isReadmitted = (): boolean => false;
   progressOf = (name: NodeId): MemberProgress | undefined => this.progress.get(name);
   isConfigurationConfirmed = (): boolean => this.isConfirmed;
   peerAddressOf = (name: NodeId): string | undefined => this.addresses.get(name)?.peer ?? `${name}:7201`;
@@ -187,6 +188,13 @@ describe('admin operations on the leader', () => {
       expect(ask('member-add', { name: 'n4', ...address }).value).toMatchObject({ ok: false, reason: 'invalid' });
     }
     expect(cluster.learners).toEqual([]);
+  });
+
+  test('a learner cannot be promoted before its data directory is registered (guarantees 1 and 9)', () => {
+    cluster.learners = [node('n4')];
+    cluster.heard('n4', cluster.lastIndex);
+    cluster.instances.delete(node('n4'));
+    expect(ask('member-promote', { name: 'n4' }).value).toMatchObject({ ok: false, reason: 'not-connected' });
   });
 
   test('a learner can be promoted only when it lags by at most 2,000 entries', () => {

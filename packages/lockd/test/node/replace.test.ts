@@ -52,7 +52,10 @@ test('lockd member replace fails if the old node rejoins instead of one at the n
     stdout: '',
     stderr: expect.stringContaining(`the node with the old data directory still runs at ${old.peer}`),
   });
-  expect(await listed()).toMatchObject({ role: 'voter', instance: old.instance, peer: old.peer });
+  expect(await listed()).toMatchObject({ role: 'voter', instance: old.instance, peer: old.peer, isReadmitted: true });
+  expect((await lockd('member', 'replace', name, '--learner')).stderr).toContain('was still connected, and may rejoin');
+
+  await until('its return', async () => (await listed()).instance !== null);
 
   await cluster.stopNode(name);
   await cluster.startNode(name, {

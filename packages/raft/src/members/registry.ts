@@ -99,6 +99,8 @@ export class Registry {
   /** Ids of the data directories that were removed, oldest first. */
   #removed: string[] = [];
   #departed: NodeId[] = [];
+  /** Members whose directory had been removed before its registration. Snapshots do not keep this. */
+  readonly #readmitted = new Set<string>();
   #format = FIRST_FORMAT;
   #succession: Succession | undefined;
   #origin: Origin | undefined;
@@ -170,6 +172,10 @@ export class Registry {
     return this.#removed.includes(instanceId);
   }
 
+  isReadmitted(node: NodeId): boolean {
+    return this.#readmitted.has(node);
+  }
+
   /** Returns the names of the members that were removed since the last call. */
   takeDeparted(): readonly NodeId[] {
     const departed = this.#departed;
@@ -193,6 +199,7 @@ export class Registry {
     this.#instances = new Map();
     this.#addresses = new Map();
     this.#removed = [];
+    this.#readmitted.clear();
     this.#format = FIRST_FORMAT;
     this.#succession = undefined;
     this.#origin = undefined;
@@ -249,6 +256,7 @@ export class Registry {
       ]),
     );
     this.#removed = removed ?? [];
+    this.#readmitted.clear();
     this.#format = format ?? FIRST_FORMAT;
     this.#succession = succession;
     this.#origin = origin;
@@ -292,6 +300,7 @@ export class Registry {
     if (typeof instanceId === 'string') {
       if (this.#instances.has(node)) return false;
       this.#instances.set(node, instanceId);
+      if (this.hasRemoved(instanceId)) this.#readmitted.add(node);
       // The directory no longer counts as removed, in case an operator has added the same one again.
       this.#removed = this.#removed.filter((removed) => removed !== instanceId);
       return true;
@@ -312,6 +321,7 @@ export class Registry {
     const instanceId = this.#instances.get(node);
     if (instanceId === undefined) return;
     this.#instances.delete(node);
+    this.#readmitted.delete(node);
     this.#removed = [...this.#removed, instanceId].slice(-REMOVED_MAX);
     this.#departed.push(node as NodeId);
   }

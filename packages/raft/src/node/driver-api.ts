@@ -86,6 +86,11 @@ export interface RaftDriver {
   addressOf(node: NodeId): MemberAddress | undefined;
   /** Returns the id of the data directory that is registered under the member's name. */
   instanceOf(node: NodeId): string | undefined;
+  /**
+   * Whether the member's data directory had been removed from the cluster, and was then registered again. False if this
+   * node has restored a snapshot since.
+   */
+  isReadmitted(node: NodeId): boolean;
   /** Whether the data directory with this id belonged to a member that has left the cluster. */
   hasRemoved(instanceId: string): boolean;
   /** Returns the member's replication progress, or undefined if this node is not the leader. */

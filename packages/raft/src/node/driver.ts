@@ -271,6 +271,10 @@ class Driver implements ManualDriver {
     return this.#members.registry.instanceOf(node);
   }
 
+  isReadmitted(node: NodeId): boolean {
+    return this.#members.registry.isReadmitted(node);
+  }
+
   hasRemoved(instanceId: string): boolean {
     return this.#members.registry.hasRemoved(instanceId);
   }

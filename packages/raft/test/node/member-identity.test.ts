@@ -183,6 +183,38 @@ describe('before its admission', () => {
     expect(sent).toMatchObject([{ type: 'append-response', success: false, term: term + 1 }]);
   });
 
+  test('a leader does not admit a directory before it has applied the registration (guarantees 1 and 2)', async () => {
+    const site = new Site();
+    await site.found(IDS);
+    await site.remove('n3');
+    await site.change('add-learner', 'n3');
+    site.network.filter = (_from, to, payload) =>
+      to !== 'n2' || payload.kind !== 'raft' || payload.message.type !== 'append-request';
+    await site.startEmpty('n3');
+    await site.clock.advance(2000);
+    expect([site.leaders, site.node('n3').driver.condition()]).toEqual([['n1'], 'joining']);
+    site.network.filter = () => true;
+    await site.clock.advance(2000);
+    expect(site.node('n3').driver.condition()).toBe('serving');
+  });
+
+  test('a new leader admits no directory before it has committed in its term (guarantees 1 and 2)', async () => {
+    const site = new Site();
+    await site.found(IDS);
+    await site.remove('n3');
+    site.network.filter = (_from, to) => to !== 'n3';
+    await site.startEmpty('n3');
+    await site.change('add-learner', 'n3');
+    expect(site.node('n2').driver.instanceOf(nodeId('n3'))).toBe(site.identity('n3').instanceId);
+    site.node('n1').driver.transferLeadership(nodeId('n2'));
+    site.network.filter = (from, to, payload) =>
+      to === 'n3'
+        ? from === 'n2'
+        : from !== 'n2' || payload.kind !== 'raft' || payload.message.type !== 'append-request';
+    await site.clock.advance(2000);
+    expect([site.leaders, site.node('n3').driver.condition()]).toEqual([['n2'], 'joining']);
+  });
+
   test('a newcomer without entries votes for the leader that has promoted it', async () => {
     const site = new Site();
     await site.found(['n1']);

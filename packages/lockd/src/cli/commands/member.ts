@@ -19,6 +19,8 @@ interface Member {
   readonly advertisedPeer?: string | null;
   /** ID of the member's data directory. Null until the log registers one. */
   readonly instance: string | null;
+  /** Whether that directory is known to have been removed before. Absent before 0.15.0. */
+  readonly isReadmitted?: boolean;
   readonly progress: number;
   readonly lag: number;
   /** Absent before 0.3.0, as is `isStalled`. */
@@ -107,32 +109,41 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
   const added = await askCluster(settings, 'member-add', { name, ...addresses });
   if (!added.ok) return conclude(settings, added, '');
   progress(settings, { step: 'added', name });
-  if (settings.flag('learner'))
-    return conclude(settings, added, `${name} is a learner. To promote it, run: lockd member promote ${name} --wait`);
+  const remedy = `stop and disable it, start a node with an empty data directory at ${shownAddress(peer)}, and repeat this command`;
+  if (settings.flag('learner')) {
+    const doubt = `the former ${name} was still connected, and may rejoin. If it still runs, ${remedy}`;
+    const words = `${name} is a learner. To promote it, run: lockd member promote ${name} --wait`;
+    return conclude(settings, member?.reachable === true ? withWarning(added, doubt) : added, words);
+  }
   const answer = await promote(name, settings, true);
   if (!answer.ok) return conclude(settings, answer, '');
   const voter = await findMember(name, settings);
   const [formerId, id] = [member?.instance ?? undefined, voter?.instance ?? undefined];
-  if (formerId !== undefined && id !== undefined && id !== formerId)
-    return conclude(settings, answer, `${name} is a voter again, with a new data directory.`);
-
   // The old node rejoins if it still runs. The directory is also the same if this command repeats a finished one.
   const isSame = id !== undefined && id === formerId;
+  const isOld = isSame || voter?.isReadmitted === true;
+  if (formerId !== undefined && id !== undefined && !isOld)
+    return conclude(settings, answer, `${name} is a voter again, with a new data directory.`);
+
   const advertised = voter?.advertisedPeer ?? undefined;
   const place = advertised === undefined ? '' : ` at ${shownAddress(advertised)}`;
-  const remedy = `stop and disable it, start a node with an empty data directory at ${shownAddress(peer)}, and repeat this command`;
   if (isSame && peer !== member?.peer && peer !== advertised) {
     // The other members must keep dialing this voter where it runs.
-    if (advertised !== undefined && advertised === member?.peer)
-      await askCluster(settings, 'member-add', { name, peer: advertised, client: member.client });
+    if (typeof member?.peer === 'string' && (advertised ?? member.peer) === member.peer)
+      await askCluster(settings, 'member-add', { name, peer: member.peer, client: member.client });
     const message = `${name} was not replaced: the node with the old data directory still runs${place}, and has its vote back. To replace it, ${remedy}`;
     return conclude(settings, refused('old-directory', message, { name }), '');
   }
-  const finding = isSame
-    ? `${name}${place} has the same data directory as before this command`
+  const finding = isOld
+    ? `${name}${place} has a data directory that was a member before`
     : `this command cannot tell whether ${name}${place} has a new data directory`;
-  const warning = [answer['warning'] ?? [], `${finding}. If that is the old node, ${remedy}`].flat().join('. ');
-  return conclude(settings, { ...answer, warning }, `${name} is a voter again.`);
+  const doubt = `${finding}. If that is the old node, ${remedy}`;
+  return conclude(settings, withWarning(answer, doubt), `${name} is a voter again.`);
+}
+
+function withWarning(answer: AdminAnswer, warning: string): AdminAnswer {
+  const other = answer['warning'];
+  return { ...answer, warning: typeof other === 'string' ? `${warning}. Also, ${other}` : warning };
 }
 
 /** Resolves to undefined if no leader responds, because that must not fail a replacement that is finished. */

@@ -62,7 +62,7 @@ test.each([
     before: [NEW],
     after: { ...NEW, advertisedPeer: '10.0.0.4:7201' },
     code: 0,
-    words: 'n3 at 10.0.0.4:7201 has the same data directory',
+    words: 'n3 at 10.0.0.4:7201 has a data directory that was a member before',
   },
   {
     when: 'it was interrupted after the removal',
@@ -79,11 +79,18 @@ test.each([
     words: 'cannot tell whether n3 has a new',
   },
   {
+    when: 'the machine that an earlier run has replaced rejoins',
+    before: [NEW],
+    after: { ...OLD, advertisedPeer: OLD.peer, isReadmitted: true },
+    code: 0,
+    words: 'n3 at old:7201 has a data directory that was a member before',
+  },
+  {
     when: 'the node has moved with its data',
     before: [OLD],
     after: { ...OLD, advertisedPeer: NEW.peer },
     code: 0,
-    words: 'has the same data directory',
+    words: 'was a member before',
   },
   {
     when: 'the old node rejoins under a leader that reports no advertised address',
