@@ -132,6 +132,19 @@ test('a follower ignores a snapshot that is announced but not sent, or is longer
   expect(node.machine.texts).toEqual(['all up to 10']);
 });
 
+test('a follower installs no snapshot whose content differs from the hash that its leader has stored (guarantee 9)', async () => {
+  const { clock, node } = await openFollower();
+  const { handler } = node.driver;
+  const whole = snapshot(2, 10);
+  // The leader's disk has changed the file, so each chunk has a correct checksum.
+  handler.onSnapshot(FIRST_LEADER, { ...whole, contentHash: new ContentHash().value() } as SnapshotTransfer);
+  await clock.settle();
+  expect(node.machine.texts).toEqual([]);
+  handler.onSnapshot(FIRST_LEADER, whole);
+  await clock.settle();
+  expect(node.machine.texts).toEqual(['all up to 10']);
+});
+
 test('installing a snapshot discards committed entries that are still waiting to be applied', async () => {
   const { clock, node } = await openFollower(() => 0, { applyTurnMs: 0, applySliceBytes: 1 });
   const { handler } = node.driver;
