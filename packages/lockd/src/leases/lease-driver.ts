@@ -22,7 +22,7 @@ export interface LeaseDriverDependencies {
   readonly route: { flushAll(): void };
 }
 
-/** Delay before expiries are retried, if Raft refused them or this node has not applied all committed entries. */
+/** Delay before expiries are retried, if Raft refused them. */
 const RETRY_MS = 50;
 
 /**
@@ -84,20 +84,15 @@ export class LeaseDriver {
   /**
    * Proposes the expiries that were due when the timer fired. Later deadlines are left alone, because their renewals
    * may still be unread in a socket. Call this at the start of each turn.
+   *
+   * It does not wait for unapplied entries, which a saturated leader always has. An extend or attach among them precedes
+   * the expiry in the log, and voids it.
    */
   proposeExpiries(): void {
     const firedAtMs = this.#firedAtMs;
     if (firedAtMs === undefined) return;
     this.#firedAtMs = undefined;
     const { leases, clock, driver, route } = this.#dependencies;
-    const { appliedIndex, commitIndex } = driver.status();
-    if (appliedIndex !== commitIndex) {
-      // An entry that is committed but not applied here may have reopened the session, and another node may have
-      // confirmed that to the client. So expire nothing until this node has caught up.
-      this.#notBeforeMs = clock.nowMs() + RETRY_MS;
-      this.arm();
-      return;
-    }
     const proposals = leases.due(firedAtMs);
     if (proposals.length > 0) {
       this.#delayedMs.add(clock.nowMs() - firedAtMs);

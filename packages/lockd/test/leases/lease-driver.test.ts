@@ -15,21 +15,16 @@ import { takeTurns } from '../support/turns.ts';
 /** Creates a `LeaseDriver` with a minimal main loop that calls `proposeExpiries`. */
 function leaseDriver({
   propose,
-  isUpToDate = () => true,
   ...parts
 }: Pick<LeaseDriverDependencies, 'clock' | 'leases' | 'table'> & {
   readonly propose: LeaseDriverDependencies['driver']['propose'];
-  readonly isUpToDate?: () => boolean;
 }): LeaseDriver {
   const turns = takeTurns(parts.clock, () => driver.proposeExpiries());
   const driver = new LeaseDriver({
     metrics: new MetricsRegistry(),
     ...parts,
     turns,
-    driver: {
-      propose,
-      status: () => ({ appliedIndex: 0, commitIndex: isUpToDate() ? 0 : 1 }) as RaftStatus,
-    },
+    driver: { propose, status: () => ({}) as RaftStatus },
     route: { flushAll: () => {} },
   });
   return driver;
@@ -107,36 +102,6 @@ test('a completed once() job’s key that is kept for longer than the maximum se
   clock.advance(1);
   expect(ends).toBe(1);
   expect(Math.max(...delays)).toBeLessThan(2 ** 31);
-  driver.stop();
-});
-
-test('the leader proposes no expiry while it has unapplied entries, which may renew the session', () => {
-  const clock = new FakeClock();
-  const table = new LockTable();
-  const leases = new LeaseManager();
-  table.apply([OP.open, 'n', 15_000, 0, 0, []], 1, 1, SILENT_SINK);
-  let isUpToDate = false;
-  let proposals = 0;
-  const driver = leaseDriver({
-    clock,
-    leases,
-    table,
-    propose: () => {
-      proposals++;
-      return { type: 'accepted' } as ProposeResult;
-    },
-    isUpToDate: () => isUpToDate,
-  });
-  driver.onStatus({ role: 'leader', isReady: true, term: 1 } as RaftStatus);
-  clock.advance(17_600);
-  expect(proposals).toBe(0);
-  // Applying the repeated open restarts the session's TTL.
-  leases.sessionHeard(1, clock.nowMs());
-  isUpToDate = true;
-  clock.advance(17_400);
-  expect(proposals).toBe(0);
-  clock.advance(200);
-  expect(proposals).toBe(1);
   driver.stop();
 });
 
