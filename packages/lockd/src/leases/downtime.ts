@@ -1,3 +1,4 @@
+import { withGrace } from '@lockd/client/protocol';
 import type { RaftStatus } from '@lockd/raft';
 import type { OpenDriver, TurnSchedule } from '@lockd/raft/node';
 import { encodeCommand } from '../lock-table/commands/command.ts';
@@ -59,6 +60,11 @@ const COUNT_MINUTE = encodeCommand([OP.countMinute]);
 interface CatchUp {
   /** When the node became ready, on the monotonic clock. */
   readonly readyMs: number;
+  /**
+   * Whether what the expiries start counts from when they were due. False if a waiter may be alive, because its grant
+   * must have its whole `minHold` and lease.
+   */
+  readonly isBackdated: boolean;
   /** The next batch of expiries is not proposed before this time. */
   notBeforeMs: number;
   /**
@@ -131,13 +137,19 @@ export class Downtime {
     if (this.#term === undefined) this.#onElected(status.term);
     if (!status.isReady) return false;
     const timeline = this.#timeline ?? this.#onReady(status.term);
-    const wasCatchingUp = this.#catchUp !== undefined;
-    if (this.#catchUp !== undefined && !this.#endOverdue(timeline, this.#catchUp, status)) return false;
+    const catchUp = this.#catchUp;
+    const wasCatchingUp = catchUp !== undefined;
+    if (wasCatchingUp && !this.#endOverdue(timeline, catchUp, status)) return false;
     this.#catchUp = undefined;
     this.#maySnapshot ||= wasCatchingUp;
     const now = momentAfter(timeline.at, this.#read());
     const isOutdated = wasCatchingUp || !isWithin(timeline.at, now, AHEAD_MS);
     const { steps, minutes } = timeline;
+    if (catchUp?.isBackdated === false && this.#proposedIndex > 0) {
+      // The expiries may have granted locks. The time that their write took must not age those.
+      steps.lowestStamp = steps.proposed;
+      steps.extendTo(now.timeMs, false);
+    }
     if (wasCatchingUp || (status.appliedIndex === status.lastIndex && !driver.hasNewProposals())) {
       this.#count(timeline, now.timeMs);
       steps.lowestStamp = steps.proposed;
@@ -199,14 +211,15 @@ export class Downtime {
     const timeline = new Timeline(earlier, at, readyMs, table);
     leases.becameReady(term, readyMs, table, timeline);
     this.#timeline = timeline;
-    this.#catchUp = { readyMs, notBeforeMs: readyMs, needsRearm: false };
+    const isBackdated = !mayHaveLivingWaiter(table, timeline, readyMs);
+    this.#catchUp = { readyMs, isBackdated, notBeforeMs: readyMs, needsRearm: false };
     return timeline;
   }
 
   /** Proposes one batch of the expiries that were due when the node became ready. Returns true once all are applied. */
   #endOverdue(timeline: Timeline, catchUp: CatchUp, status: RaftStatus): boolean {
     const { clock, turns, table, leases } = this.#dependencies;
-    const { readyMs } = catchUp;
+    const { readyMs, isBackdated } = catchUp;
     if (!this.#isRoundDue(status)) return false;
     if (catchUp.needsRearm) leases.becameReady(status.term, readyMs, table, timeline);
     catchUp.needsRearm = false;
@@ -224,8 +237,10 @@ export class Downtime {
     const { steps } = timeline;
     const proposedBefore = steps.proposed;
     const commands = [...first].map(({ command }) => encodeCommand(command));
+    const hasSteps = table.steps !== undefined;
+    if (hasSteps && !isBackdated) addCounts(commands, steps, COUNT_STEP, timeline.at.timeMs);
     for (const { command, deadline } of proposals.filter((proposal) => !first.has(proposal))) {
-      if (deadline !== undefined && mayStartDeadline(deadline, hasWaiters) && table.steps !== undefined) {
+      if (hasSteps && isBackdated && deadline !== undefined && mayStartDeadline(deadline, hasWaiters)) {
         // A resulting lock delay or grant counts from this expiry, so first advance the log's time to the expiry.
         addCounts(commands, steps, COUNT_STEP, timeline.machineTimeOf(deadline.dueMs) - STEP_MS);
         catchUp.needsRearm = true;
@@ -235,7 +250,8 @@ export class Downtime {
     this.#save(timeline);
     if (!this.#propose(commands)) {
       steps.proposed = proposedBefore;
-      catchUp.needsRearm = true;
+      catchUp.needsRearm = false;
+      for (const proposal of proposals) leases.withdraw(proposal);
       catchUp.notBeforeMs = clock.nowMs() + RETRY_MS;
       // A timer may fire a millisecond early.
       clock.after(RETRY_MS + 1, () => turns.wake());
@@ -322,6 +338,21 @@ function addCounts(commands: Uint8Array[], time: LogTime, command: Uint8Array, t
   const count = Math.min(time.missingAt(timeMs), MAX_COUNTS);
   for (let added = 0; added < count; added++) commands.push(command);
   time.proposed += count;
+}
+
+/** Whether a waiter has outlasted the downtime: its session has, or the wait of a keyed acquire, which has none. */
+function mayHaveLivingWaiter(table: LockTable, timeline: Timeline, readyMs: number): boolean {
+  if (table.counters().waiting === 0) return false;
+  let lastsUntilMs = Number.NEGATIVE_INFINITY;
+  const visits = table.deadlines((kind, session, handle, _key, _restMs, generation, lengthMs, since) => {
+    if (kind !== 'wait' && kind !== 'steal') return;
+    lastsUntilMs =
+      handle === KEYED_HANDLE
+        ? timeline.startMs(kind, session, handle, generation, lengthMs, since) + lengthMs
+        : timeline.lastHeardMs(session) + withGrace(table.ttlOf(session) as number);
+  });
+  for (const _ of visits) if (lastsUntilMs > readyMs) break;
+  return lastsUntilMs > readyMs;
 }
 
 /** Whether the expiry can start a lock delay, or grant a lock to a waiter. */

@@ -16,9 +16,10 @@ function setUp() {
   const state = { file: '', isRefusing: false, isDiskFull: false, waiting: 0, overdue: [] as object[] };
   const proposed: unknown[] = [];
   const [wake, warn, becameReady, makeSnapshot] = [spy(), spy(), spy(), spy()];
-  const table = { steps: 0, minutes: 0, index: 0, hasCompletions: true, counters: () => state };
+  const table = { steps: 0, minutes: 0, index: 0, hasCompletions: true, counters: () => state, deadlines: () => [] };
   const leases = {
     becameReady,
+    withdraw: spy(),
     countsDown: true,
     due: () => state.overdue.splice(0).map((deadline) => ({ deadline, command: [OP.endSession, 1, 1, 1] })),
     nextDeadlineMs: vi.fn<() => number | undefined>(),
@@ -168,7 +169,7 @@ describe('in a new term', () => {
   test.each([
     ['session', 4],
     ['once', 0],
-  ])('a refused expiry (%s) is armed and proposed again without any request', (kind, steps) => {
+  ])('a refused expiry (%s) is withdrawn and proposed again without any request', (kind, steps) => {
     const { clock, downtime, turn, reelect, state, counts, wake, leases, apply } = setUp();
     reelect();
     Object.assign(state, { isRefusing: true, overdue: [{ kind, dueMs: 11_000 }] });
@@ -178,7 +179,7 @@ describe('in a new term', () => {
     clock.advance(100);
     expect(wake).toHaveBeenCalledOnce();
     Object.assign(state, { isRefusing: false, overdue: [{ kind, dueMs: 11_000 }] });
-    expect([turn(), counts(), leases.becameReady.mock.calls.length]).toEqual([false, [steps, 0], 2]);
+    expect([turn(), counts(), leases.withdraw.mock.calls.length]).toEqual([false, [steps, 0], 1]);
     apply();
     downtime.beforeAnswers();
     expect(wake).toHaveBeenCalledTimes(2);

@@ -109,7 +109,7 @@ describe('downtime between scripts on one machine', () => {
     },
   );
 
-  test('if a waiter times out while a single-node cluster is down, the lease of the waiter that it had blocked counts from that timeout', async () => {
+  test('if a waiter times out while a single-node cluster is down, the lease of the waiter that it had blocked counts from the restart', async () => {
     const machine = new SimulatedMachine(1);
     await run(machine, async (locks) => {
       await locks.keyed.acquire('job', { lease: '30s', mode: 'shared' });
@@ -118,7 +118,7 @@ describe('downtime between scripts on one machine', () => {
       await locks.keyed.acquire('other', { lease: '1s' });
     });
     await machine.pass(24_000);
-    expect(24_000 + (await msUntilFree(machine, 4000))).toSatisfy((ms: number) => ms > 90_000 && ms < 100_000);
+    expect(24_000 + (await msUntilFree(machine, 4000))).toSatisfy((ms: number) => ms > 98_000 && ms < 106_000);
   });
 
   test('a sessionless lock that is extended just before it expires keeps the extension after the only node is killed and restarted', async () => {
@@ -375,6 +375,100 @@ describe('downtime between scripts on one machine', () => {
     machine.killHost(host);
     expect(await run(machine, isFree)).toBe(false);
   });
+});
+
+describe('a waiter that outlives a slow takeover', () => {
+  /** The host holds `job` with a TTL of 2 s, and is killed once `wait` has queued a call of another process. */
+  async function waiting<Result>(wait: (locks: LockClient) => Promise<Result>, waiterTtlMs = 60_000) {
+    const machine = new SimulatedMachine(1);
+    const host = await machine.startHost();
+    await machine.finish(machine.connect(host.process, 2000).then((locks) => locks.acquire('job')));
+    const process = machine.startProcess();
+    const waiter = await machine.finish(machine.connect(process, waiterTtlMs));
+    const granted = wait(waiter);
+    await machine.finish(isFree(waiter));
+    expect(host.table?.counters().waiting).toBe(1);
+    machine.killHost(host);
+    await machine.pass(20_000);
+    return { machine, process, granted };
+  }
+
+  /** Starts a host whose first write of expiries takes `stallMs`. */
+  async function takeOver(machine: SimulatedMachine, stallMs: number): Promise<Host> {
+    const host = await machine.startHost();
+    const { driver } = host.service as NodeService;
+    const accept = driver.propose.bind(driver);
+    const propose = vi.spyOn(driver, 'propose').mockImplementationOnce((...args) => {
+      machine.disk.holdSyncs();
+      return accept(...args);
+    });
+    await machine.pass(1000, () => propose.mock.calls.length > 0);
+    await machine.pass(stallMs);
+    machine.disk.releaseSyncs();
+    await machine.pass(1000, () => host.table?.counters().waiting === 0);
+    return host;
+  }
+
+  describe.each([0, 12_000])('whose expiries take %i ms to write', (stallMs) => {
+    test.each([
+      { option: 'minHold', lastsMs: 12_000, hosts: 1 },
+      { option: 'minHold', lastsMs: 12_000, hosts: 2 },
+      { option: 'lease', lastsMs: 14_000, hosts: 1 },
+      { option: 'maxHold', lastsMs: 14_000, hosts: 2 },
+    ])('gets its whole $option, under $hosts hosts (guarantee 6)', async ({ option, lastsMs, hosts }) => {
+      const { machine, process, granted } = await waiting((locks) =>
+        locks.acquire('job', { [option]: 12_000, wait: '5m' }),
+      );
+      // Only the server may end a lease or `maxHold` here.
+      if (option !== 'minHold') process.stall(120e6);
+      let host = await takeOver(machine, stallMs);
+      const grantedMs = machine.nowMs;
+      if (option === 'minHold') await machine.finish(granted.then((lock) => lock.release()));
+      if (hosts === 2) {
+        await machine.pass(100);
+        machine.killHost(host);
+        host = await machine.startHost();
+        await machine.pass(100);
+      }
+      await machine.pass(60_000, () => host.table?.isTaken('job') === false);
+      expect(machine.nowMs - grantedMs).toSatisfy((ms: number) => ms > lastsMs - 1 && ms < lastsMs + 4200);
+    });
+  });
+
+  test('gets a keyed lock, also if its session has expired (guarantee 6)', async () => {
+    const { machine, granted } = await waiting(
+      (locks) => locks.keyed.acquire('job', { lease: '5s', wait: '1m' }),
+      2000,
+    );
+    const host = await takeOver(machine, 0);
+    await machine.finish(granted);
+    await machine.pass(5000);
+    expect(host.table?.isTaken('job')).toBe(true);
+  });
+});
+
+test.each([
+  ['from its expiry if no waiter’s session', 15_000, 77_500],
+  ['from the restart if a waiter’s session', 60_000, 100_000],
+])('a lockDelay counts %s outlasts the downtime', async (_, ttlMs, endsMs) => {
+  const machine = new SimulatedMachine(1);
+  const { host } = await start(machine, async (locks) => [
+    await locks.acquire('job', { lockDelay: '1m' }),
+    await locks.keyed.acquire('other', { lease: '1h' }),
+  ]);
+  const process = machine.startProcess();
+  const waiter = await machine.finish(machine.connect(process, ttlMs));
+  waiter.acquire('other', { wait: '1h' }).catch(() => {});
+  await machine.finish(isFree(waiter));
+  expect(host.table?.counters().waiting).toBe(1);
+  machine.killHost(host);
+  machine.kill(process);
+  await machine.pass(40_000);
+  const { table } = await machine.startHost();
+  await machine.pass(endsMs - 40_100);
+  expect(table?.isTaken('job')).toBe(true);
+  await machine.pass(4200);
+  expect(table?.isTaken('job')).toBe(false);
 });
 
 describe('machine time', () => {
