@@ -59,6 +59,8 @@ const PEER_REASONS =
  */
 const TORN_COPY = 'this data directory was copied or moved here, and is incomplete';
 
+const MISSING_IDENTITY = 'the directory has data, but its identity file is missing';
+
 /** Thrown if recovery finds that the directory is damaged. The message is the reason. */
 class Damaged extends Error {
   readonly isDurable: boolean;
@@ -82,24 +84,23 @@ export async function openDirectory(
 ): Promise<OpenDirectory | { readonly damage: { readonly reason: string } }> {
   let database: LogDatabase | undefined;
   try {
-    const bytes = await disk.readFile(FILES.damaged);
-    const remembered = bytes === undefined ? undefined : Buffer.from(bytes).toString().trim();
-    const isCalledDamaged = remembered !== undefined && PEER_REASONS.test(remembered);
-    if (remembered !== undefined && !isCalledDamaged) throw new Damaged(remembered, true);
+    // Opening the database changes its files, so first refuse a directory that is evidently damaged or too new.
+    await readRememberedDamage(disk);
+    const newId = (await readIdentity(disk, latestFormat)) === undefined ? newInstanceId() : undefined;
+    if (newId === undefined) {
+      await readMarker(disk);
+      if (!(await disk.hasDatabase())) throw new Damaged("the log's database is missing", true);
+      refuseCorruption(await disk.databaseComplaints(), true);
+    }
+    database = await disk.openDatabase({ create: newId !== undefined });
+    // Only now is the directory locked. Another process may have created or used it meanwhile, so read it again.
+    const isCalledDamaged = await readRememberedDamage(disk);
     const identity = await readIdentity(disk, latestFormat);
-    if (identity === undefined) return await createDirectory(disk, newInstanceId());
-    const missingMarker = 'the marker file is missing';
-    if ((await disk.readFile(FILES.marker)) === undefined) throw new Damaged(missingMarker, true);
-    if (!(await disk.hasDatabase())) throw new Damaged("the log's database is missing", true);
-    refuseCorruption(await disk.databaseComplaints(), true);
-    database = await disk.openDatabase({ create: false });
+    if (identity === undefined) return await createDirectory(disk, database, newId ?? newInstanceId());
     // LevelDB drops corrupt records while it opens, and only its diagnostic log shows that. So check that log again
     // now.
     refuseCorruption(await disk.databaseComplaints(), false);
-    // Read the marker file only now that the database is locked, so that an exiting process has finished its writes.
-    const markerBytes = await disk.readFile(FILES.marker);
-    if (markerBytes === undefined) throw new Damaged(missingMarker, true);
-    const marker = decodeMarkerFile(markerBytes);
+    const marker = decodeMarkerFile(await readMarker(disk));
     if (marker === undefined) throw new Damaged('both slots of the marker file have a bad checksum', true);
     const content = await readDatabase(disk, database, identity.instanceId, marker.marker);
     return { ...content, format: identity.format, markerSequence: marker.sequence, isCalledDamaged };
@@ -161,76 +162,83 @@ function refuseCorruption(corruptionLines: readonly string[], isDurable: boolean
     throw new Damaged(`the log's database dropped unreadable records: ${first.trim()}`, isDurable);
 }
 
+/** Throws if an earlier start recorded damage. Returns true if that rests only on a peer's report. */
+async function readRememberedDamage(disk: Disk): Promise<boolean> {
+  const bytes = await disk.readFile(FILES.damaged);
+  if (bytes === undefined) return false;
+  const reason = Buffer.from(bytes).toString().trim();
+  if (!PEER_REASONS.test(reason)) throw new Damaged(reason, true);
+  return true;
+}
+
+async function readMarker(disk: Disk): Promise<Uint8Array> {
+  const bytes = await disk.readFile(FILES.marker);
+  if (bytes === undefined) throw new Damaged('the marker file is missing', true);
+  return bytes;
+}
+
 /** Reads the identity file. Returns undefined if the directory was never used, or if its creation was interrupted. */
 async function readIdentity(
   disk: Disk,
   latestFormat: number,
 ): Promise<{ readonly instanceId: string; readonly format: number } | undefined> {
-  const bytes = await disk.readFile(FILES.identity);
-  if (bytes !== undefined) {
-    const identity = decodeIdentity(bytes, latestFormat);
-    if (identity.type === 'known') return identity;
-    if (identity.type === 'bad') throw new Damaged('the identity file has a bad checksum', true);
-    throw new StorageError(
-      'STORAGE_FORMAT_NEWER',
-      `the data directory is from a later version: it has format ${identity.format}, which this version does not know`,
-    );
+  let bytes = await disk.readFile(FILES.identity);
+  if (bytes === undefined) {
+    if (!(await hasFilesWithData(disk))) return undefined;
+    // The identity file is written before any data. So it was lost, unless another process has just written both.
+    bytes = await disk.readFile(FILES.identity);
+    if (bytes === undefined) throw new Damaged(MISSING_IDENTITY, true);
   }
-  // The identity file is written last when a directory is created. If it is missing, the directory was never used,
-  // unless other files contain data: then the identity file was lost.
-  const missing = 'the directory has data, but its identity file is missing';
-  if ((await disk.listFiles()).some((name) => name.startsWith(SNAPSHOT_PREFIX) && !name.endsWith('.tmp'))) {
-    throw new Damaged(missing, true);
-  }
+  const identity = decodeIdentity(bytes, latestFormat);
+  if (identity.type === 'known') return identity;
+  if (identity.type === 'bad') throw new Damaged('the identity file has a bad checksum', true);
+  throw new StorageError(
+    'STORAGE_FORMAT_NEWER',
+    `the data directory is from a later version: it has format ${identity.format}, which this version does not know`,
+  );
+}
+
+async function hasFilesWithData(disk: Disk): Promise<boolean> {
+  if ((await disk.listFiles()).some((name) => name.startsWith(SNAPSHOT_PREFIX) && !name.endsWith('.tmp'))) return true;
   const markerBytes = await disk.readFile(FILES.marker);
-  if (markerBytes !== undefined) {
-    const marker = decodeMarkerFile(markerBytes)?.marker;
-    if (marker === undefined || marker.incarnation > 0) throw new Damaged(missing, true);
-  }
-  return undefined;
+  return markerBytes !== undefined && decodeMarkerFile(markerBytes)?.marker.incarnation !== 0;
 }
 
 /**
  * Creates a directory. Each step is durable before the next. The identity is written last, and marks the directory as
  * complete.
  */
-async function createDirectory(disk: Disk, instanceId: string): Promise<OpenDirectory> {
-  const database = await disk.openDatabase({ create: true });
-  try {
-    await database.scan((key) => {
-      // An interrupted creation leaves only the record with the directory's ID. Any other record means that the
-      // directory was in use, and has lost its identity file.
-      if (key !== KEYS.instance) throw new Damaged('the directory has data, but its identity file is missing', true);
-    });
-    await database.batch([{ type: 'put', key: KEYS.instance, value: encodeText(instanceId) }], { sync: true });
-    const marker: Marker = {
-      incarnation: 0,
-      starts: [],
-      lastIndex: ZERO_INDEX,
-      lastTerm: ZERO_TERM,
-      hardState: INITIAL_HARD_STATE,
-    };
-    const file = initialMarkerFile(marker);
-    await disk.writeFile(FILES.marker, file);
-    await disk.writeFile(FILES.identity, encodeIdentity(instanceId, FIRST_FORMAT));
-    const blocks = new BlockReader(ZERO_INDEX, ZERO_TERM).finish();
-    if (typeof blocks === 'string') throw new Damaged(blocks);
-    return {
-      database,
-      instanceId,
-      format: FIRST_FORMAT,
-      clusterId: undefined,
-      hardState: INITIAL_HARD_STATE,
-      ...blocks,
-      snapshot: undefined,
-      marker,
-      markerSequence: decodeMarkerFile(file)?.sequence ?? 0,
-      isCalledDamaged: false,
-    };
-  } catch (error) {
-    await database.close().catch(() => undefined);
-    throw error;
-  }
+async function createDirectory(disk: Disk, database: LogDatabase, instanceId: string): Promise<OpenDirectory> {
+  await database.scan((key) => {
+    // An interrupted creation leaves only the record with the directory's ID. Any other record means that the
+    // directory was in use, and has lost its identity file.
+    if (key !== KEYS.instance) throw new Damaged(MISSING_IDENTITY, true);
+  });
+  await database.batch([{ type: 'put', key: KEYS.instance, value: encodeText(instanceId) }], { sync: true });
+  const marker: Marker = {
+    incarnation: 0,
+    starts: [],
+    lastIndex: ZERO_INDEX,
+    lastTerm: ZERO_TERM,
+    hardState: INITIAL_HARD_STATE,
+  };
+  const file = initialMarkerFile(marker);
+  await disk.writeFile(FILES.marker, file);
+  await disk.writeFile(FILES.identity, encodeIdentity(instanceId, FIRST_FORMAT));
+  const blocks = new BlockReader(ZERO_INDEX, ZERO_TERM).finish();
+  if (typeof blocks === 'string') throw new Damaged(blocks);
+  return {
+    database,
+    instanceId,
+    format: FIRST_FORMAT,
+    clusterId: undefined,
+    hardState: INITIAL_HARD_STATE,
+    ...blocks,
+    snapshot: undefined,
+    marker,
+    markerSequence: decodeMarkerFile(file)?.sequence ?? 0,
+    isCalledDamaged: false,
+  };
 }
 
 async function readDatabase(
