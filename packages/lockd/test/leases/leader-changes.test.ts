@@ -3,6 +3,7 @@ import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
+import { STEP_MS } from '../../src/lock-table/state/steps.ts';
 import { LeaseFixture } from './lease-fixture.ts';
 
 /** One node that leads term after term, and commits what it proposes at once. */
@@ -88,4 +89,32 @@ test('a leader that was paused until the end of the lease expires it, instead of
   node.pass(withGrace(100_000));
   commit(...node.due());
   expect(isHeld()).toBe(false);
+});
+
+test('steps that a stalled leader proposes do not age a lease that is granted ahead of them (guarantee 6)', () => {
+  const { node, elect, commit, serve } = setUp();
+  commit(acquire('ages', 600_000));
+  const stalled: Command[] = [];
+  for (let step = 0; step < 10; step++) {
+    node.pass(STEP_MS);
+    stalled.push(...node.due());
+  }
+  commit([OP.keyedRelease, 'ages', 3], acquire('k', 30_000), ...stalled);
+  const grantedMs = node.nowMs;
+  elect();
+  serve(60_000);
+  expect(node.nowMs - grantedMs).toBeGreaterThanOrEqual(withGrace(30_000));
+});
+
+test('a short extend does not shorten a keyed lease that a new leader has yet to load (guarantee 6)', () => {
+  const { node, elect, commit, serve } = setUp();
+  // A new leader loads this many locks in several batches, in the order of their grants.
+  const others = Array.from({ length: 3000 }, (_, index) => `other ${index}`);
+  commit(...others.map((key) => acquire(key, 1000)), acquire('k', 60_000));
+  const grantedMs = node.nowMs;
+  elect();
+  expect(node.leases.pendingDeadlines).toBeLessThan(others.length);
+  commit(extend('k', 1000));
+  serve(120_000);
+  expect(node.nowMs - grantedMs).toBeGreaterThanOrEqual(withGrace(60_000));
 });

@@ -1,4 +1,4 @@
-import type { LogIndex } from '@lockd/raft';
+import type { LogIndex, ReadRound } from '@lockd/raft';
 import { describe, expect, test, vi } from 'vitest';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { GatewayFixture } from '../support/gateway-fixture.ts';
@@ -20,6 +20,23 @@ test('a session renewal that is forwarded to a new leader is acknowledged once t
   leader.follow();
   fixture.turn();
   expect(client.all('renewed')).toEqual([['renewed', session, 1]]);
+});
+
+test('a heartbeat round that began before a renewal arrived does not confirm it (guarantee 6)', () => {
+  const fixture = new GatewayFixture();
+  const client = fixture.connect('n1');
+  client.send(['open', 1, 'secret', 15_000, 0, null]);
+  fixture.turn();
+  const { clock, requests, gateway } = fixture.node('n1');
+  const earlier = fixture.round++;
+  client.send(['renew', client.all('opened')[0]?.[2], 1]);
+  clock.endTurn();
+  const acknowledgedAfter = (round: number): number => {
+    requests.onReadsConfirmed(round as ReadRound);
+    gateway.flush();
+    return client.all('renewed').length;
+  };
+  expect([earlier, fixture.round].map(acknowledgedAfter)).toEqual([0, 1]);
 });
 
 test.each([
