@@ -435,6 +435,19 @@ describe('a waiter that outlives a slow takeover', () => {
     });
   });
 
+  test('a takeover that grants a lock does not discard the downtime of other leases (guarantee 6)', async () => {
+    const { machine } = await waiting(async (locks) => {
+      locks.keyed.acquire('other', { lease: '30s' }).catch(() => {});
+      return locks.acquire('job', { wait: '5m' });
+    });
+    const first = await takeOver(machine, 0);
+    await machine.pass(100);
+    machine.killHost(first);
+    const { table } = await machine.startHost();
+    await machine.pass(60_000, () => machine.nowMs > 30_000 && table?.isTaken('other') === false);
+    expect(machine.nowMs).toSatisfy((ms: number) => ms > 35_000 && ms < 39_200);
+  });
+
   test('gets a keyed lock, also if its session has expired (guarantee 6)', async () => {
     const { machine, granted } = await waiting(
       (locks) => locks.keyed.acquire('job', { lease: '5s', wait: '1m' }),

@@ -2,7 +2,7 @@ import { withGrace } from '@lockd/client/protocol';
 import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
+import { type Command, defaultOptions, MODE, OP, OPTION } from '../../src/lock-table/commands/definitions.ts';
 import { STEP_MS } from '../../src/lock-table/state/steps.ts';
 import { LeaseFixture } from './lease-fixture.ts';
 
@@ -117,4 +117,54 @@ test('a short extend does not shorten a keyed lease that a new leader has yet to
   commit(extend('k', 1000));
   serve(120_000);
   expect(node.nowMs - grantedMs).toBeGreaterThanOrEqual(withGrace(60_000));
+});
+
+test.each([1, 1999])(
+  'a new leader ends no lease early, wherever between two steps it was granted (%i ms) (guarantee 6)',
+  (ms) => {
+    const { node, elect, commit, serve } = setUp();
+    commit(acquire('ages', 600_000));
+    serve(STEP_MS);
+    node.pass(STEP_MS);
+    // This step commits late, so the next one follows it closely.
+    const step = node.due();
+    node.pass(ms);
+    commit([OP.keyedRelease, 'ages', 3], acquire('k', 30_000), ...step);
+    const grantedMs = node.nowMs;
+    serve(3 * STEP_MS - ms);
+    elect();
+    serve(60_000);
+    expect(node.nowMs - grantedMs).toBeGreaterThanOrEqual(withGrace(30_000));
+  },
+);
+
+/** Opens a session that outlasts the test, and acquires a lock in it with the handle 1. */
+function holding(leaseMs: number, maxHoldMs = 0) {
+  const scene = setUp();
+  scene.commit([OP.open, 'nonce', 600_000, 0, 0, []]);
+  const session = scene.node.table.index;
+  const options = defaultOptions();
+  options[OPTION.maxHoldMs] = maxHoldMs;
+  scene.commit([OP.acquire, session, 1, 1, 0, 'job', 0, leaseMs, options]);
+  return { ...scene, session };
+}
+
+test.each([
+  ['lease', 6000, 0],
+  ['maxHold', 0, 6000],
+])('the leader adds the grace to a %s (guarantee 7)', (_, leaseMs, maxHoldMs) => {
+  const { node, serve } = holding(leaseMs, maxHoldMs);
+  const grantedMs = node.nowMs;
+  serve(60_000);
+  expect(node.nowMs - grantedMs).toBe(7000);
+});
+
+test('a new leader counts a lease from its last extend (guarantee 6)', () => {
+  const { node, elect, commit, serve, session } = holding(30_000);
+  serve(20_000);
+  commit([OP.extend, session, 1, 2, 1, 1, 30_000]);
+  const extendedMs = node.nowMs;
+  elect();
+  serve(60_000);
+  expect(node.nowMs - extendedMs).toBe(withGrace(30_000));
 });
