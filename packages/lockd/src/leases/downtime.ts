@@ -212,6 +212,8 @@ export class Downtime {
     leases.becameReady(term, readyMs, table, timeline);
     this.#timeline = timeline;
     const isBackdated = !mayHaveLivingWaiter(table, timeline, readyMs);
+    // A later batch would also find the deadlines that the expiries start, and count them from `readyMs`.
+    if (!isBackdated) leases.armAll(readyMs);
     this.#catchUp = { readyMs, isBackdated, notBeforeMs: readyMs, needsRearm: false };
     return timeline;
   }

@@ -35,6 +35,7 @@ interface Claim {
   readonly bounds: () => Bounds;
   /** The client whose `close()` cancels this expectation. */
   readonly owner?: Script;
+  readonly hasLockDelay?: boolean;
   /** How much later the expiry may happen, because of time that the node need not count, such as a machine suspend. */
   excusedMs: number;
 }
@@ -72,6 +73,8 @@ class Scenario {
   /** The expected expiries that were already overdue when the current process started. */
   #overdueAtStart: Claim[] = [];
   readonly #excusesMs: number[] = [];
+  /** When a node last applied entries, if it had waiters then. */
+  #awaitedAtMs: number | undefined;
   #names = 0;
 
   constructor(seed: number, hasFaults: boolean) {
@@ -80,7 +83,10 @@ class Scenario {
     const isLinux = !this.#chance.oneIn(3);
     this.#lateMs = isLinux ? 4200 : 8200;
     this.#machine = new SimulatedMachine(seed, isLinux);
-    this.#machine.onApplied = (table) => this.#checkNotEarly(table);
+    this.#machine.onApplied = (table) => {
+      this.#awaitedAtMs = table.counters().waiting > 0 ? this.#machine.nowMs : undefined;
+      this.#checkNotEarly(table);
+    };
   }
 
   async run(): Promise<void> {
@@ -109,6 +115,9 @@ class Scenario {
     const chance = this.#chance;
     const isFaulty = (): boolean => this.#hasFaults && chance.oneIn(8);
     const isOld = isFaulty();
+    // If a waiter outlasts the downtime, a lock delay counts from the restart.
+    for (const claim of this.#claims)
+      if (claim.hasLockDelay === true) claim.excusedMs += machine.nowMs - (this.#awaitedAtMs ?? machine.nowMs);
     this.#overdueAtStart = this.#overdueAt(machine.nowMs);
     const host = await machine.startHost(isOld);
     const script = this.#start(host.process, host, isOld);
@@ -225,8 +234,8 @@ class Scenario {
      * Expects the expiry of a held lock. The expectation is dropped if the lock is lost, because the SDK then releases
      * it.
      */
-    const held = (what: string, lock: HeldLock, bounds: () => Bounds): void => {
-      const added = claim(what, bounds, { name, owner: script });
+    const held = (what: string, lock: HeldLock, hasLockDelay: boolean, bounds: () => Bounds): void => {
+      const added = claim(what, bounds, { name, owner: script, hasLockDelay });
       if (lock.signal.aborted) this.#claims.delete(added);
       lock.signal.addEventListener('abort', () => this.#claims.delete(added));
     };
@@ -242,7 +251,7 @@ class Scenario {
         const own = sinceCall(kind === 'session' ? Number.POSITIVE_INFINITY : lengthMs * GRACE);
         // `lockDelay` applies only once the SDK has confirmed the grant in the log. One more round trip ensures that.
         await client.tryLock(TAKEN);
-        held(`${kind} with a lock delay of ${lockDelay} ms`, lock, () => {
+        held(`${kind} with a lock delay of ${lockDelay} ms`, lock, lockDelay > 0, () => {
           const [earliestMs, latestMs] = earlierOf(own, ofSession());
           return [earliestMs + lockDelay, latestMs + (lockDelay === 0 ? 0 : lockDelay + lateMs)];
         });

@@ -379,12 +379,14 @@ describe('downtime between scripts on one machine', () => {
 
 describe('a waiter that outlives a slow takeover', () => {
   /** The host holds `job` with a TTL of 2 s, and is killed once `wait` has queued a call of another process. */
-  async function waiting<Result>(wait: (locks: LockClient) => Promise<Result>, waiterTtlMs = 60_000) {
+  async function waiting<Result>(wait: (locks: LockClient) => Promise<Result>, waiterTtlMs = 60_000, leases = 0) {
     const machine = new SimulatedMachine(1);
     const host = await machine.startHost();
     await machine.finish(machine.connect(host.process, 2000).then((locks) => locks.acquire('job')));
     const process = machine.startProcess();
     const waiter = await machine.finish(machine.connect(process, waiterTtlMs));
+    const lease = (): Promise<unknown> => waiter.keyed.acquire(`other ${leases--}`, { lease: '1h' });
+    while (leases > 0) await machine.finish(Promise.all(Array.from({ length: 200 }, lease)));
     const granted = wait(waiter);
     await machine.finish(isFree(waiter));
     expect(host.table?.counters().waiting).toBe(1);
@@ -433,6 +435,18 @@ describe('a waiter that outlives a slow takeover', () => {
       await machine.pass(60_000, () => host.table?.isTaken('job') === false);
       expect(machine.nowMs - grantedMs).toSatisfy((ms: number) => ms > lastsMs - 1 && ms < lastsMs + 4200);
     });
+  });
+
+  test('gets its whole minHold beside thousands of leases (guarantee 6)', { tags: 'thorough' }, async () => {
+    const { machine, granted } = await waiting(
+      (locks) => locks.acquire('job', { minHold: '12s', wait: '5m' }),
+      60_000,
+      5200,
+    );
+    const { table } = await takeOver(machine, 12_000);
+    await machine.finish(granted.then((lock) => lock.release()));
+    await machine.pass(9000);
+    expect(table?.isTaken('job')).toBe(true);
   });
 
   test('a takeover that grants a lock does not discard the downtime of other leases (guarantee 6)', async () => {
