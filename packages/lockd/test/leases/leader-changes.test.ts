@@ -2,7 +2,14 @@ import { withGrace } from '@lockd/client/protocol';
 import { sampleSize } from '@lockd/testkit';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type Command, defaultOptions, MODE, OP, OPTION } from '../../src/lock-table/commands/definitions.ts';
+import {
+  type Command,
+  defaultOptions,
+  MODE,
+  OP,
+  OPTION,
+  shortestOptions,
+} from '../../src/lock-table/commands/definitions.ts';
 import { STEP_MS } from '../../src/lock-table/state/steps.ts';
 import { LeaseFixture } from './lease-fixture.ts';
 
@@ -145,7 +152,7 @@ function holding(leaseMs: number, maxHoldMs = 0) {
   const session = scene.node.table.index;
   const options = defaultOptions();
   options[OPTION.maxHoldMs] = maxHoldMs;
-  scene.commit([OP.acquire, session, 1, 1, 0, 'job', 0, leaseMs, options]);
+  scene.commit([OP.acquire, session, 1, 1, 0, 'job', 0, leaseMs, shortestOptions(options)]);
   return { ...scene, session };
 }
 
