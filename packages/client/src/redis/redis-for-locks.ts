@@ -72,8 +72,7 @@ const CAMEL_CASE = ['setNX', 'pExpire', 'pTTL', 'evalSha'];
 // oxlint-disable-next-line typescript/no-explicit-any -- see above
 export function redisForLocks<Redis = any>(client: LockClient, options?: RedisForLocksOptions): Redis & RedisForLocks {
   const port = (client as unknown as Readonly<Record<symbol, RedisPort>> | undefined)?.[REDIS_PORT];
-  if (port === undefined)
-    throw invalid('redisForLocks(client) needs a client of lockd 0.3 or later: await connect() or embed() first');
+  if (port === undefined) throw invalid('redisForLocks(client) needs a lockd client: await connect() or embed() first');
   if (options !== undefined && (typeof options !== 'object' || (options !== null && 'eval' in options)))
     throw invalid('the options of redisForLocks must be an object, like { also: redis }');
   checkNames('redisForLocks', OPTIONS, options, true);

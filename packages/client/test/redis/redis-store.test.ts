@@ -863,6 +863,10 @@ describe('bounds', () => {
     expect([grants.of('1'), grants.of(`${count}`)?.token]).toEqual([undefined, count]);
   });
 
+  test('redisForLocks refuses the promise of a client, and blames no version', () => {
+    expect(() => redisForLocks(Promise.resolve() as never)).toThrow('needs a lockd client: await connect()');
+  });
+
   test('a Redis adapter acquire and release of one key create only eight promises and no timer', async () => {
     const { world, cluster, client, now } = await open();
     const redis = redisForLocks(client);

@@ -21,8 +21,8 @@ const DENIED =
 const DIAL_CAUSES: Readonly<Record<string, string>> = {
   EACCES: DENIED,
   EPERM: DENIED,
-  ENOENT: 'its lockd is older than 0.6, the socket was deleted, or the file system does not share sockets',
-  ECONNREFUSED: 'its lockd is older than 0.6, or the file system does not share sockets',
+  ENOENT: 'the socket was deleted, or the file system does not share sockets',
+  ECONNREFUSED: 'the file system may not share sockets',
 };
 
 export interface DirectorySocket {

@@ -66,6 +66,13 @@ beforeAll(async () => {
 afterEach(stopAll);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
+test('lockd recover --successor reports that old clients switch, and names no version', {
+  tags: 'thorough',
+}, async () => {
+  const { stdout } = await recover('n2', 'successor', ['n2']);
+  expect(stdout).toMatch(/^Clients of the old cluster switch to the new one automatically\.$/m);
+});
+
 describe('split-brain protection (built package)', () => {
   test('lockd recover refuses to run if an old node responds at a peer address from the backup, or at an address in --endpoints', {
     tags: 'thorough',

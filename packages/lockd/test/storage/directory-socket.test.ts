@@ -47,9 +47,9 @@ describe.runIf(process.platform === 'linux')('the socket in a data directory', (
 
   test('is reported with the error code if it cannot be reached', async () => {
     const dataDir = temporaryDirectory();
-    expect(await socketProblem(dataDir)).toMatch(/\(ENOENT\): .*deleted/);
+    expect(await socketProblem(dataDir)).toMatch(/\(ENOENT\): the socket was deleted/);
     writeFileSync(join(dataDir, 'socket'), '');
-    expect(await socketProblem(dataDir)).toContain('(ECONNREFUSED)');
+    expect(await socketProblem(dataDir)).toContain('(ECONNREFUSED): the file system');
     await host(dataDir);
     expect(await socketProblem(dataDir)).toBeUndefined();
     for (const [code, expected] of Object.entries({ EACCES: /\(EACCES\): .*SELinux/, EMFILE: /\(EMFILE\)$/ })) {

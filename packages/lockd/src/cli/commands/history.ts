@@ -150,11 +150,8 @@ function describeHistory(found: LockHistory, selection: Selection, wallMs: numbe
   }
   if (gaps.length > GAPS_SHOWN)
     lines.push(`Not shown: ${counted(gaps.length - GAPS_SHOWN, 'earlier gap')}. -o json lists all.`);
-  const version = isPrefix || isLostOnly ? '0.4.0' : '0.3.0';
   if (missingNodes.length > 0)
-    lines.push(
-      `The records of ${missingNodes.join(', ')} are missing: each did not respond, or runs a version before ${version}.`,
-    );
+    lines.push(`The records of ${missingNodes.join(', ')} are missing. To see which nodes respond, run lockd status.`);
   return lines;
 }
 

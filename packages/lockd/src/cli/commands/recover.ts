@@ -258,7 +258,7 @@ function nextSteps(
           `  3. Promote them: ${others.map((other) => `lockd member promote ${other} --wait`).join('; ')}`,
         ]),
     isSuccessor && name !== THIS_MACHINE
-      ? 'Clients of the old cluster switch to the new one automatically. Restart any that use SDK version 0.1.'
+      ? 'Clients of the old cluster switch to the new one automatically.'
       : 'Applications that ran with the old cluster refuse the new one until they are restarted.',
   ];
 }

@@ -1,5 +1,6 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { budgetForRecovery, recoveredState } from '../../../src/backup/recovered-state.ts';
+import { ControlConnection } from '../../../src/embed/discovery/control-connection.ts';
 import { type Backup, piecesOf } from '../../../src/embed/discovery/restore.ts';
 import { Controller } from '../../../src/embed/worker-thread/member/controller.ts';
 import { ORDINARY_BYTES } from '../../../src/lock-table/state/footprint.ts';
@@ -74,6 +75,18 @@ describe('lockd init --from', () => {
 
     expect((await fleet.init(request, undefined, backup)).already).toBe(true);
     expect(fleet.initLines).toEqual([including('locks.backup was not used')]);
+  });
+
+  test('an upload that gets no response is not blamed on an old version', async () => {
+    const { fleet, backup } = await backedUp();
+    await fleet.start('d');
+    const { request } = ControlConnection.prototype;
+    const spy = vi.spyOn(ControlConnection.prototype, 'request');
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(function (this: ControlConnection, op, ...rest) {
+      return op === 'upload' ? Promise.reject(new Error('no response')) : request.call(this, op, ...rest);
+    });
+    await expect(fleet.init(NOW, undefined, backup)).rejects.toThrow('no instance accepts a backup. Check them with');
   });
 
   test('an instance before 0.9.0, which would create an empty cluster, is never chosen', async () => {

@@ -59,6 +59,7 @@ describe('minVoters: 3', () => {
     const [b, c] = [await fleet.start('b'), await fleet.start('c')];
     await fleet.until(() => isVoter(b.report()) && isVoter(c.report()));
     expect(a.report().warnings.join()).toMatch(new RegExp(`differ in .minVoters.* leader is ${named}-\\d+\\.`));
+    expect(a.report().warnings).toContainEqual(expect.stringMatching(/Give all instances the same value$/));
     await fleet.finish(b.controller.leave(60_000));
     expect(b.controller.hasLeft).toBe(own === undefined);
   });
