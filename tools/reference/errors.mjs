@@ -69,8 +69,8 @@ const DESCRIPTIONS = {
     'For example, the client was closed before the response arrived. Check with `inspect`.',
   ],
   LOCKD_UNSUPPORTED: [
-    'The cluster level is too low for this call or option, so it had no effect.',
-    '[Upgrade](../operate/upgrade.md) all nodes, then run `lockd finish-upgrade`.',
+    'The call or option is not supported here, so it had no effect. The message names the cause.',
+    'The Redis adapter supports only [some commands and scripts](../reference/redis.md#commands). If the cluster level is too low, [upgrade](../operate/upgrade.md) all nodes, then run `lockd finish-upgrade`.',
   ],
   LOCKD_PROTOCOL: [
     'The node belongs to another cluster, uses another protocol version, or one side violated the protocol.',
