@@ -8,7 +8,6 @@ export function getLocks() {
     minVoters: 3,
     port: process.env.LOCKS_PORT,
     dataDir: process.env.LOCKD_DATA_DIR,
-    releaseTimeout: '2s',
   });
   return globalThis.locks;
 }
