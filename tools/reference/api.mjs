@@ -17,12 +17,10 @@ const SIGNATURE_COLUMNS = 90;
 /** `entries` has the source file of each entry point of `lockd`, by name. */
 export async function apiPages(entries) {
   // The order matters: a type is documented under the first entry point that exports or uses it.
-  const { client: clientFile, service: serviceFile, ...files } = entries;
-  const modules = await convert({ client: clientFile, ...files, service: serviceFile });
+  // `lockd/service` is internal, and has no page.
+  const { client: clientFile, service: _, ...files } = entries;
+  const modules = await convert({ client: clientFile, ...files });
   showEachUnderTick(modules[0]);
-  // For `lockd/service`, list only the exports and not the types that they use, which would pull in the whole server.
-  const service = modules.pop();
-  const serviceExports = service.exports.map((each) => each.getTargetReflectionDeep?.() ?? each);
   // Also document the types that are used but not exported. The loop visits what it adds.
   const exported = new Set(modules.flatMap(({ exports }) => exports));
   const shown = new Set(exported);
@@ -45,7 +43,6 @@ export async function apiPages(entries) {
       client,
       topics.flatMap((topic) => [`## [${topic.title}](${topic.page})`, open(client).contents(topic)]),
     ),
-    entry(service, [open(service).summaries(serviceExports)]),
   ]);
 }
 
@@ -247,12 +244,6 @@ class Page {
 
   declarations(chapter) {
     return sorted(chapter).flatMap((child) => this.#declaration(child));
-  }
-
-  summaries(children) {
-    return definitions(
-      sorted({ children }).map((each) => [`**${code(each.name)}**`, this.#summary(each.signatures?.[0] ?? each)]),
-    );
   }
 
   /** Returns the docstring without its tags. */

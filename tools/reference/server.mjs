@@ -34,6 +34,8 @@ export async function cliPage() {
   // The flags that most commands share are listed once.
   const flagsOf = (wanted) => COMMANDS.find(({ name }) => name === wanted).flags;
   const shared = flagsOf('status').filter((flag) => flagsOf('run').includes(flag));
+  const output = flagsOf('status').find(({ name }) => name === 'output');
+  const withoutOutput = COMMANDS.filter(({ load, flags }) => load !== undefined && !flags.includes(output));
   return [
     '# Commands and flags',
     'This page has the text of `lockd COMMAND --help`. In a project, the command is `node_modules/.bin/lockd`. Put a lock name that starts with `-` after `--`.',
@@ -48,6 +50,9 @@ export async function cliPage() {
     'Each flag is listed with its environment variable. The flag takes precedence over the variable, and that over its key in the JSON file of `--config`, such as `{"data-dir": "/var/lib/lockd"}`. An empty value means the default, and is an error where that would be unsafe, as for an auth token. A misspelled variable causes a warning.',
     '## Exit codes',
     fenced('text', EXIT_CODES_HELP.replace('Exit codes:', '')),
+    '## Output',
+    `Every command except ${withoutOutput.map(({ name }) => code(name)).join(' and ')} accepts this flag:`,
+    flagList([output]),
     '## Connection flags',
     flagList(shared),
     ...COMMANDS.flatMap(({ name, summary, usage, flags = [], details = '', load, ...command }) => {
@@ -60,7 +65,7 @@ export async function cliPage() {
         `${prose(capitalized(summary))}.${connects ? ' Also accepts the [connection flags](#connection-flags).' : ''}`,
         fenced('text', `lockd ${name} ${usage ?? syntax.join(' ')}`),
         ...operands.map(([operand, help]) => help && `${code(operand)}: ${prose(help)}.`),
-        flagList(flags.filter((flag) => !connects || !shared.includes(flag))),
+        flagList(flags.filter((flag) => flag !== output && !(connects && shared.includes(flag)))),
         notes.trim() && fenced('text', notes),
       ];
     }),
