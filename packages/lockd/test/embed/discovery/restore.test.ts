@@ -1,8 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { budgetForRecovery, recoveredState } from '../../../src/backup/recovered-state.ts';
-import { ControlConnection } from '../../../src/embed/discovery/control-connection.ts';
 import { type Backup, piecesOf } from '../../../src/embed/discovery/restore.ts';
 import { Controller } from '../../../src/embed/worker-thread/member/controller.ts';
+import { InitHandler } from '../../../src/embed/worker-thread/member/init-handler.ts';
 import { ORDINARY_BYTES } from '../../../src/lock-table/state/footprint.ts';
 import { TableFixture } from '../../lock-table/table-fixture.ts';
 import { including } from '../helpers.ts';
@@ -77,15 +77,13 @@ describe('lockd init --from', () => {
     expect(fleet.initLines).toEqual([including('locks.backup was not used')]);
   });
 
-  test('an upload that gets no response is not blamed on an old version', async () => {
+  test('an upload that fails for another cause is not blamed on an old version', async () => {
     const { fleet, backup } = await backedUp();
     await fleet.start('d');
-    const { request } = ControlConnection.prototype;
-    const spy = vi.spyOn(ControlConnection.prototype, 'request');
-    onTestFinished(() => spy.mockRestore());
-    spy.mockImplementation(function (this: ControlConnection, op, ...rest) {
-      return op === 'upload' ? Promise.reject(new Error('no response')) : request.call(this, op, ...rest);
+    const upload = vi.spyOn(InitHandler.prototype, 'upload').mockImplementation(() => {
+      throw new Error('no memory');
     });
+    onTestFinished(() => upload.mockRestore());
     await expect(fleet.init(NOW, undefined, backup)).rejects.toThrow('no instance accepts a backup. Check them with');
   });
 
