@@ -143,7 +143,8 @@ async function clusterWithSecret(context) {
 async function fleetWithCertificates(context) {
   const fleet = await fleetOf(context);
   await fleet.install();
-  await fleet.paste(1, block(SECURITY, 'The two CAs') + block(SECURITY, 'clients-ca.pem /etc/lockd/'));
+  const steps = ['The two CAs', 'A certificate for each node', 'clients-ca.pem /etc/lockd/'];
+  await fleet.paste(1, steps.map((words) => block(SECURITY, words)).join(''));
   fleet.save(1, '/etc/lockd/lockd.env', block(SECURITY, 'LOCKD_TLS_CA='));
   return fleet;
 }
@@ -345,7 +346,7 @@ describe('the recipes for operators', { timeout: 5 * HANG_MS }, () => {
     const serialIn = (path) => fleet.paste(1, `openssl x509 -noout -serial -in ${path}`);
     const serials = () => Promise.all(['n1', 'n2', 'n3', 'client'].map((name) => serialIn(`${name}.pem`)));
     const old = await serials();
-    await fleet.paste(1, block(SECURITY, 'n1.key client.pem'));
+    await fleet.paste(1, block(SECURITY, 'A certificate for each node') + block(SECURITY, 'n1.key client.pem'));
     const renewed = await serials();
     expect(renewed.filter((serial) => old.includes(serial))).toEqual([]);
     expect(await serialIn('/etc/lockd/client.pem')).toBe(renewed[3]);

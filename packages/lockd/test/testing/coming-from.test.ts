@@ -122,11 +122,12 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     await cluster.loseLock('x');
     await expect(run<Promise<void>>(code, { lock })).rejects.toMatchObject({ code: 'LOCKD_LOST' });
   },
-  'locks.acquire(name, { steal: true })': async (code) => {
+  'locks.withLock(name, { steal: true }, () => {})': async (code) => {
     const readers = [await other.acquire('x', { mode: 'shared' }), await client.acquire('x', { mode: 'shared' })];
-    expect((await run<Promise<HeldLock>>(code)).held).toBe(true);
+    await run(code);
     await cluster.advance(0);
     expect(readers.map(({ held }) => held)).toEqual([false, false]);
+    expect(await other.tryLock('x')).toBeDefined();
   },
   "locks.acquire(name, { minHold: '10m' })": async (code) => {
     await run(code);

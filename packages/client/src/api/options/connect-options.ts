@@ -69,7 +69,9 @@ export interface ConnectOptions {
   readonly transport?: Transport | undefined;
   /**
    * How long the client's locks outlive its last renewal. If the process crashes, its locks block other clients for
-   * about this long. From 1 second to 24 hours; the server raises it to at least four election timeouts.
+   * about this long. The last renewal can be a third of this time old when an outage begins, so choose twice the
+   * longest outage that locks must survive. From 1 second to 24 hours; the server raises it to at least four election
+   * timeouts.
    *
    * @defaultValue `'15s'`
    */
