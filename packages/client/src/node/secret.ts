@@ -51,6 +51,7 @@ export interface SecretTls {
   readonly ca: string;
   readonly servername: string;
   readonly minVersion: 'TLSv1.3';
+  readonly rejectUnauthorized: boolean;
   readonly secureOptions: number;
 }
 
@@ -67,6 +68,8 @@ export function secretTls(secrets: readonly string[]): SecretTls {
     ca: authorities.map((authority) => certificate(authority, authority.name, authority.spki, CA_EXTENSIONS)).join(''),
     servername: SECRET_SERVER_NAME,
     minVersion: 'TLSv1.3',
+    // The default follows NODE_TLS_REJECT_UNAUTHORIZED, which an application may have set for another service.
+    rejectUnauthorized: true,
     // Disable TLS session resumption, because a resumed session skips the certificate check.
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
