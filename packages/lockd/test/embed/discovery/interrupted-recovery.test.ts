@@ -1,4 +1,5 @@
 /** `lockd init --replaces` against real instances, whose only survivor stops or freezes meanwhile. */
+import { withGrace } from '@lockd/client/protocol';
 import { describe, expect, test, vi } from 'vitest';
 import { Fleet, type Instance } from '../worker-thread/member/fleet.ts';
 
@@ -101,4 +102,26 @@ test('a recovery passes over the log of an instance that could not join the lost
   for (const { kill } of lost) kill();
   await fleet.until(() => [survivor, returned].every(({ report }) => report().leader === null));
   expect(await fleet.init({ replaces: clusterId, force: true, pauseMs: 0 })).toMatchObject({ leader: 'a:7101' });
+});
+
+test('a recovery waits for a session that a returning quorum has opened during the pause (guarantee 6)', { tags: 'thorough' }, async () => {
+  const fleet = new Fleet();
+  const [survivor, b, c] = await fleet.cluster('a', 'b', 'c');
+  for (const { kill } of [b, c]) kill();
+  await fleet.until(() => survivor.report().leader === null);
+  const ttlMs = 15_000;
+  const request = { replaces: survivor.report().cluster?.id, force: true, pauseMs: withGrace(ttlMs) };
+  const recovery = fleet.beginInit(request, ['a', 'b', 'c']);
+  await fleet.time.pass(5000);
+
+  const [returned, brief] = [await fleet.start('b', b.volume), await fleet.start('c', c.volume)];
+  await fleet.ready(returned, brief);
+  const hello = { version: 1, client: 'test', credentials: null, clusterId: null, sessions: [] };
+  const openedUs = fleet.time.nowUs;
+  const replies = await fleet.send('b', ['hello', hello], ['open', 1, 'nonce', ttlMs, returned.report().index, null]);
+  expect(replies).toContainEqual(['opened', 1, expect.any(Number), ttlMs]);
+  brief.kill();
+
+  expect(await fleet.finish(recovery, 60_000)).toMatchObject({ leader: 'b:7101' });
+  expect((fleet.time.nowUs - openedUs) / 1000).toBeGreaterThan(withGrace(ttlMs));
 });

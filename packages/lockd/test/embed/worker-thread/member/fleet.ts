@@ -170,13 +170,18 @@ export class Fleet {
   }
 
   init(request: InitRequest = {}, hosts = [...this.listed], backup?: Backup): Promise<InitResult> {
+    return this.finish(this.beginInit(request, hosts, backup), 150_000);
+  }
+
+  /** Like `init`, but the caller passes the time. */
+  beginInit(request: InitRequest, hosts: readonly string[], backup?: Backup): Promise<InitResult> {
     const discover = async () => hosts.map(clientOf);
     this.initLines = [];
     const notify = (line: string): void => {
       this.initLines.push(line);
       this.onInitLine?.(line);
     };
-    return this.finish(initCluster(request, { ...this.#dialerOf(this.#operator), discover, notify, backup }), 150_000);
+    return initCluster(request, { ...this.#dialerOf(this.#operator), discover, notify, backup });
   }
 
   control(host: string): ControlConnection {
