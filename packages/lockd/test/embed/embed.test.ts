@@ -7,6 +7,7 @@ import type { EmbedOptions } from '../../src/embed/app-thread/options.ts';
 import { Clustered } from '../../src/embed/app-thread/several-machines/clustered.ts';
 import type { Instance } from '../../src/embed/app-thread/shared-instance.ts';
 import { createNode } from '../../src/embed/create-node.ts';
+import { largestSessionTtlMs } from '../../src/embed/discovery/session-ttls.ts';
 import { embed } from '../../src/embed/embed.ts';
 import type { EmbeddedNode } from '../../src/embed/thread-bridge/embedded-node.ts';
 import { type Logger, silentLogger } from '../../src/support/log.ts';
@@ -103,6 +104,12 @@ test('a second client of the directory must have the same settings', async () =>
         'with other `peers`, `secret`, `host`, `port`, `advertise`, `failureDomain`, `minVoters` or `autoInit`: close',
       ),
     });
+});
+
+test("with autoInit, each client's session TTL is recorded for the pause of a new cluster (guarantee 6)", async () => {
+  await open({ peers: 'a,b,c', autoInit: true });
+  await open({ peers: 'a,b,c', autoInit: true, sessionTtl: '2m' });
+  expect(largestSessionTtlMs(dataDir)).toBe(120_000);
 });
 
 test('a second client of the directory must agree on autoInit', async () => {

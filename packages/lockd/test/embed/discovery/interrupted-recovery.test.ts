@@ -104,7 +104,9 @@ test('a recovery passes over the log of an instance that could not join the lost
   expect(await fleet.init({ replaces: clusterId, force: true, pauseMs: 0 })).toMatchObject({ leader: 'a:7101' });
 });
 
-test('a recovery waits for a session that a returning quorum has opened during the pause (guarantee 6)', { tags: 'thorough' }, async () => {
+test('a recovery waits for a session that a returning quorum has opened during the pause (guarantee 6)', {
+  tags: 'thorough',
+}, async () => {
   const fleet = new Fleet();
   const [survivor, b, c] = await fleet.cluster('a', 'b', 'c');
   for (const { kill } of [b, c]) kill();
