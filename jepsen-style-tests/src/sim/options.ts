@@ -23,7 +23,7 @@ const SHRINK_SECONDS = { asked: 120, range: 20 };
 export const USAGE: string = `npm run sim -- [options]
   --seed N            one seed (default: drawn from the clock)
   --seeds A..B        a range, both ends included; its first failure is shrunk for ${SHRINK_SECONDS.range} seconds
-  --world NAME        raft, service, embedded or kubernetes; without it every seed is run in the first two
+  --world NAME        raft, service, embedded, kubernetes or lives; without it every seed is run in the first two
   --nodes N           members at first, 3 to 7 (default: drawn from the seed)
   --fault NAME        only this kind of fault, by its name in the counts; may be repeated
   --trace             print every event

@@ -26,6 +26,7 @@ const TELLING_EVENTS: ReadonlySet<string> = new Set([
   'comes back with an empty disk',
   'takes a snapshot',
   'works with',
+  'performs',
 ]);
 /** Events that occur at every normal node start, which the outline omits. */
 const ORDINARY = /^(is joining|is serving|recovers term 1, log up to 1(,|$))/;

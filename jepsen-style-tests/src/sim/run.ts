@@ -44,7 +44,8 @@ async function complaintAbout(faults: readonly string[]): Promise<string | undef
   const { SERVICE_FAULTS } = await import('./service/nemesis.ts');
   const { EMBEDDED_FAULTS } = await import('./embedded/scenarios.ts');
   const { KUBERNETES_FAULTS } = await import('./kubernetes/scenarios.ts');
-  const kinds = new Set([...FAULTS, ...SERVICE_FAULTS, ...EMBEDDED_FAULTS, ...KUBERNETES_FAULTS, ...NAMED_RUNS]);
+  const { LIFE_FAULTS } = await import('./lives/faults.ts');
+  const kinds = new Set([FAULTS, SERVICE_FAULTS, EMBEDDED_FAULTS, KUBERNETES_FAULTS, LIFE_FAULTS, NAMED_RUNS].flat());
   const unknown = faults.find((fault) => !kinds.has(fault));
   if (unknown === undefined) return undefined;
   return `--fault: there is no ${JSON.stringify(unknown)}. Kinds: ${[...kinds].sort().join(', ')}`;

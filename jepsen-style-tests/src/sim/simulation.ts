@@ -22,9 +22,9 @@ export interface Limits {
  * The available simulations (`--world`). `raft` runs only Raft, with all disk and membership faults. `service` runs
  * whole nodes and SDK clients, and adds faults of clocks, processes and links. `embedded` runs embedded instances that
  * are deployed, scaled and crashed. `kubernetes` runs such instances against a model of Kubernetes, without a human
- * operator. The last two run only on request.
+ * operator. `lives` runs the manual's procedures on a quiet standalone cluster. The last three run only on request.
  */
-export const WORLDS = ['raft', 'service', 'embedded', 'kubernetes'] as const;
+export const WORLDS = ['raft', 'service', 'embedded', 'kubernetes', 'lives'] as const;
 export type WorldName = (typeof WORLDS)[number];
 
 /** Describes a run. The same request gives the same run, event by event. */

@@ -1,5 +1,7 @@
 import { EMBEDDED_FAULTS } from './embedded/scenarios.ts';
 import { KUBERNETES_FAULTS } from './kubernetes/scenarios.ts';
+import { LIFE_FAULTS } from './lives/faults.ts';
+import { PROCEDURES } from './lives/procedures.ts';
 import { NOT_JUDGED } from './raft/core.ts';
 import { FAULTS } from './raft/faults.ts';
 import type { RangeOutcome } from './range.ts';
@@ -108,6 +110,17 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'shutdown: exit',
     'shutdown: hang',
   ],
+  lives: [
+    ...PROCEDURES.map((procedure) => `procedure: ${procedure}`),
+    'bootstrap with --found',
+    'shrunk to one voter',
+    'former name added',
+    'address reused',
+    'replacement left to the autopilot',
+    'retired machine booted',
+    'retired machine rejoined',
+    'absent member was needed',
+  ],
 };
 
 const FAULTS_OF: Readonly<Record<WorldName, readonly string[]>> = {
@@ -115,6 +128,7 @@ const FAULTS_OF: Readonly<Record<WorldName, readonly string[]>> = {
   service: SERVICE_FAULTS,
   embedded: EMBEDDED_FAULTS,
   kubernetes: KUBERNETES_FAULTS,
+  lives: LIFE_FAULTS,
 };
 
 /** From this many seeds on, a range fails if a fault or situation never happened. */

@@ -14,6 +14,10 @@ export const simulate: Simulate = async (request, print) => {
     const { simulateKubernetes } = await import('./kubernetes/simulation.ts');
     return simulateKubernetes(request, print);
   }
+  if (request.world === 'lives') {
+    const { simulateLives } = await import('./lives/simulation.ts');
+    return simulateLives(request, print);
+  }
   if (request.world !== 'service') {
     const { simulateRaft } = await import('./raft/simulation.ts');
     return simulateRaft(request, print);

@@ -1,0 +1,172 @@
+import type { TraceEvent } from '@lockd/raft';
+import type { Chance, World } from '@lockd/raft/testing';
+import type { Internet } from 'lockd/service';
+import { SECOND_US } from '../raft/member-faults.ts';
+import { StreamCuts } from '../service/stream-cuts.ts';
+import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
+import type { Machine } from './machine.ts';
+import type { Operator } from './operator.ts';
+import { HOSTS, type Site } from './site.ts';
+
+/** The faults of a life. The subjects are the members that the current procedure is about. */
+export const LIFE_FAULTS = [
+  'leader crashes',
+  'leader freezes',
+  'leader cut off',
+  'subjects crash',
+  'subjects cut off',
+  'subjects cut off with stale nodes',
+  'all nodes crash',
+  'member stays down',
+  'one link cut',
+  'command interrupted',
+] as const;
+
+/** The steps at which a fault can strike. Each strikes at one of the first `times` occurrences after it was armed. */
+const STEPS = {
+  command: { times: 3 },
+  'subject-starts': { times: 2 },
+  'subject-installs': { times: 1 },
+  'subject-stores': { times: 6 },
+  configuration: { times: 10 },
+  election: { times: 4 },
+  commit: { times: 8 },
+} as const;
+type Step = keyof typeof STEPS;
+
+interface Armed {
+  readonly drawn: Drawn;
+  readonly step: Step;
+  left: number;
+}
+
+export interface FaultsContext {
+  readonly world: World;
+  readonly internet: Internet;
+  readonly injector: FaultInjector;
+  readonly site: Site;
+  readonly operator: Operator;
+  /** Whether retired machines may boot in this run. */
+  readonly hasReturns: boolean;
+}
+
+/** Arms faults for a step of a procedure, and carries them out. */
+export class Faults {
+  readonly #context: FaultsContext;
+  readonly #cuts: StreamCuts;
+  #armed: Armed[] = [];
+  #untilUs = 0;
+
+  constructor(context: FaultsContext) {
+    this.#context = context;
+    this.#cuts = new StreamCuts(context.internet, context.injector);
+  }
+
+  /** Whether the last crash or cut is over. An absent member does not count. */
+  get isQuiet(): boolean {
+    return this.#context.world.nowUs > this.#untilUs;
+  }
+
+  /** Arms a fault. If its step does not occur in the current procedure, it waits for the next one. */
+  arm(drawn: Drawn): void {
+    const step = drawn.chance.pick(Object.keys(STEPS) as Step[]);
+    this.#armed.push({ drawn, step, left: drawn.chance.between(1, STEPS[step].times) });
+  }
+
+  /** Carries out the faults whose step has not come. */
+  strikeRest(): void {
+    for (const { drawn } of this.#armed.splice(0)) this.#strike(drawn, undefined);
+  }
+
+  onCommand(): void {
+    this.#reach('command', undefined);
+  }
+
+  onTransition(machine: Machine, { type, state }: TraceEvent): void {
+    if (this.#armed.length === 0) return;
+    if (type === 'configuration') this.#reach('configuration', machine);
+    else if (type === 'role' && (state.role === 'candidate' || state.role === 'leader'))
+      this.#reach('election', machine);
+    else if (type === 'commit' && state.role === 'leader') this.#reach('commit', machine);
+    if (!this.#context.site.subjects.includes(machine)) return;
+    if (type === 'start') this.#reach('subject-starts', machine);
+    else if (type === 'snapshot') this.#reach('subject-installs', machine);
+    else if (type === 'durable') this.#reach('subject-stores', machine);
+  }
+
+  #reach(step: Step, actor: Machine | undefined): void {
+    for (const armed of this.#armed) {
+      if (armed.step !== step || --armed.left > 0) continue;
+      const { drawn } = armed;
+      // The delay covers a write to the disk, or a message and its response.
+      const delayUs = drawn.chance.oneIn(2) ? 0 : drawn.chance.below(8_000);
+      this.#lasts(delayUs);
+      this.#context.world.in(delayUs, () => this.#strike(drawn, actor));
+    }
+    this.#armed = this.#armed.filter(({ left }) => left > 0);
+  }
+
+  #strike(drawn: Drawn, actor: Machine | undefined): void {
+    const { injector, site, operator, hasReturns } = this.#context;
+    if (injector.isOver) return;
+    injector.struck(drawn);
+    const { chance } = drawn;
+    const any = chance.pick(site.present.length > 0 ? site.present : site.members);
+    const leader = site.leader ?? actor ?? any;
+    const subjects = site.subjects.length > 2 ? [actor ?? any] : site.subjects.length > 0 ? site.subjects : [any];
+    const lastsUs = chance.pick([50_000, 1_500_000, 3 * SECOND_US, 3 * SECOND_US]);
+    this.#lasts(lastsUs);
+    switch (drawn.fault as (typeof LIFE_FAULTS)[number]) {
+      case 'leader crashes':
+        return this.#crash([leader], chance, lastsUs);
+      case 'leader freezes':
+        return leader.stall(lastsUs);
+      case 'leader cut off':
+        return this.#isolate([leader], lastsUs);
+      case 'subjects crash':
+        return this.#crash(subjects, chance, lastsUs);
+      case 'subjects cut off':
+        return this.#isolate(subjects, lastsUs);
+      case 'subjects cut off with stale nodes': {
+        const stale = [...site.absent, ...(hasReturns ? site.retired : [])];
+        this.#isolate([...subjects, ...stale], lastsUs);
+        for (const machine of stale) {
+          site.bringBack(machine);
+          site.boot(machine);
+        }
+        return;
+      }
+      case 'all nodes crash':
+        return this.#crash(site.machines, chance, lastsUs);
+      case 'member stays down': {
+        const victim = actor !== undefined && site.members.includes(actor) && chance.oneIn(2) ? actor : any;
+        site.absent.add(victim);
+        victim.isEnabled = false;
+        return victim.crash(chance.oneIn(2));
+      }
+      case 'one link cut':
+        return this.#cuts.between([leader.host], [any.host], chance.pick(['both', 'in', 'out']), lastsUs);
+      case 'command interrupted':
+        return operator.interrupt();
+    }
+  }
+
+  #crash(machines: readonly Machine[], chance: Chance, lastsUs: number): void {
+    const isDark = chance.oneIn(2);
+    for (const machine of machines.filter(({ isUp }) => isUp)) {
+      machine.crash(isDark);
+      this.#context.injector.later(lastsUs, () => machine.start());
+    }
+  }
+
+  /** Clients and the operator still reach both sides. */
+  #isolate(machines: readonly Machine[], lastsUs: number): void {
+    const hosts = machines.map(({ host }) => host);
+    const others = HOSTS.filter((host) => !hosts.includes(host));
+    this.#cuts.between(hosts, others, 'both', lastsUs);
+  }
+
+  #lasts(us: number): void {
+    this.#untilUs = Math.max(this.#untilUs, this.#context.world.nowUs + us);
+  }
+}

@@ -1,0 +1,299 @@
+import type { Chance } from '@lockd/raft/testing';
+import type { Counters } from '../world/counters.ts';
+import type { Machine } from './machine.ts';
+import type { Operator } from './operator.ts';
+import type { Site } from './site.ts';
+
+/** The procedures of `docs/deploy/standalone.md` and `docs/reference/cluster.md`, after the bootstrap. */
+export const PROCEDURES = [
+  'add',
+  'remove',
+  'replace',
+  'replace two',
+  'transfer',
+  'snapshot',
+  'rolling restart',
+  'change one address',
+  'change all addresses',
+  'move files',
+  'move all files',
+] as const;
+type Procedure = (typeof PROCEDURES)[number];
+
+/** How long the operator waits for an initial member, before using `--found`. */
+const FOUND_AFTER_MS = 2_000;
+
+export interface ProceduresContext {
+  readonly site: Site;
+  readonly operator: Operator;
+  readonly counters: Counters;
+  readonly hasAutopilot: boolean;
+  readonly onRetired: (machine: Machine) => void;
+}
+
+/** Follows the manual step by step. Each procedure ends when the cluster is healthy again. */
+export class Procedures {
+  readonly #context: ProceduresContext;
+  readonly #site: Site;
+  readonly #operator: Operator;
+  readonly #chance: Chance;
+
+  constructor(context: ProceduresContext, chance: Chance) {
+    this.#context = context;
+    this.#site = context.site;
+    this.#operator = context.operator;
+    this.#chance = chance;
+  }
+
+  async bootstrap(): Promise<void> {
+    const site = this.#site;
+    const operator = this.#operator;
+    this.#begin('bootstrap', site.members);
+    for (const machine of this.#chance.sample(site.members, site.members.length)) {
+      machine.start();
+      await operator.sleep(this.#chance.pick([0, 5, 100]));
+    }
+    const hasBegun = (): boolean => site.members.some(({ service }) => service?.driver.identity()?.clusterId);
+    await operator.until('the start', () => hasBegun() || site.absent.size > 0);
+    if (!hasBegun()) await operator.sleep(FOUND_AFTER_MS);
+    if (!hasBegun() && site.hasQuorumWithout([])) {
+      this.#context.counters.add('bootstrap with --found');
+      site.subjects = [];
+      const founder = this.#chance.pick(site.present);
+      const { flags } = founder;
+      await this.#restart([founder], () => {
+        founder.flags = { ...flags, found: true };
+      });
+      await this.#awaitHealth();
+      founder.flags = flags;
+    }
+    await this.#settle();
+  }
+
+  /** Performs one of the procedures that the manual allows in the cluster's state. */
+  async performAny(): Promise<void> {
+    const weights = this.#weights();
+    const procedure = this.#chance.pick(PROCEDURES.flatMap((name) => Array<Procedure>(weights[name]).fill(name)));
+    this.#context.counters.add(`procedure: ${procedure}`);
+    await this.#perform(procedure);
+    await this.#settle();
+  }
+
+  /** Restarts the absent members, which must then catch up. */
+  async complete(): Promise<void> {
+    this.#begin('completion', [...this.#site.absent]);
+    for (const machine of this.#site.absent) this.#site.bringBack(machine);
+    await this.#settle();
+  }
+
+  #weights(): Readonly<Record<Procedure, number>> {
+    const { members, present, absent, freeNames } = this.#site;
+    const canLose = (count: number): boolean => 2 * (present.length - count) > members.length;
+    return {
+      add: freeNames.length === 0 ? 0 : members.length < 3 ? 40 : 10,
+      remove: members.length === 1 ? 0 : members.length === 2 ? 12 : 5,
+      replace: canLose(1) ? 20 : absent.size > 0 ? 8 : 0,
+      'replace two': canLose(2) ? 8 : 0,
+      transfer: present.length > 1 ? 3 : 0,
+      snapshot: 1,
+      'rolling restart': canLose(1) ? 1 : 0,
+      'change one address': canLose(1) || members.length === 1 ? 2 : 0,
+      'change all addresses': absent.size === 0 ? 1 : 0,
+      'move files': canLose(1) ? 2 : 0,
+      'move all files': absent.size === 0 ? 1 : 0,
+    };
+  }
+
+  async #perform(procedure: Procedure): Promise<void> {
+    const site = this.#site;
+    const chance = this.#chance;
+    const any = chance.pick(site.present);
+    switch (procedure) {
+      case 'add':
+        return this.#add();
+      case 'remove':
+        return this.#remove(chance.pick(site.members));
+      case 'replace':
+        return this.#replace([this.#chooseLost()]);
+      case 'replace two':
+        return this.#replace(chance.sample(site.present, 2));
+      case 'transfer':
+        this.#begin(procedure, [any]);
+        return this.#operator.insist('transfer-leader', { name: any.name });
+      case 'snapshot':
+        this.#begin(procedure, [any]);
+        return this.#operator.insist('make-snapshot', { name: any.name });
+      case 'rolling restart':
+        for (const machine of site.present) {
+          this.#begin(procedure, [machine]);
+          await this.#restart([machine], () => undefined);
+          await this.#settle();
+        }
+        return;
+      case 'change one address':
+        this.#begin(procedure, [any]);
+        return this.#changeAddress(any, false);
+      case 'change all addresses':
+        this.#begin(procedure, site.members);
+        return this.#changeAllAddresses();
+      case 'move files':
+        this.#begin(procedure, [any]);
+        return chance.oneIn(2) ? this.#changeAddress(any, true) : this.#restart([any], () => any.moveFiles());
+      case 'move all files':
+        this.#begin(procedure, site.members);
+        return this.#restart(site.members, () => {
+          for (const machine of site.members) machine.moveFiles();
+        });
+    }
+  }
+
+  async #add(): Promise<void> {
+    const site = this.#site;
+    const name = this.#chance.pick(site.freeNames);
+    if (site.machines.some((machine) => machine.name === name)) this.#context.counters.add('former name added');
+    const machine = site.newMachine(name, site.takeHosts(1)[0] as string);
+    machine.flags = site.joinFlagsOf(machine);
+    site.members = [...site.members, machine];
+    this.#begin('addition', [machine]);
+    await this.#operator.add(machine);
+    machine.start();
+    await this.#operator.insist('member-promote', { name });
+    site.followAdvice();
+  }
+
+  async #remove(machine: Machine): Promise<void> {
+    const site = this.#site;
+    this.#begin('removal', [machine]);
+    await this.#operator.insist('member-remove', { name: machine.name });
+    site.retire(machine);
+    await this.#stop([machine]);
+    this.#context.onRetired(machine);
+    site.followAdvice();
+    if (site.members.length === 1) this.#context.counters.add('shrunk to one voter');
+  }
+
+  /** Founders are preferred, because the first configuration stays in the initial snapshot. */
+  #chooseLost(): Machine {
+    const site = this.#site;
+    const candidates = site.members.filter((machine) => site.hasQuorumWithout([machine]));
+    const founders = candidates.filter((machine) => site.isFounder(machine));
+    return this.#chance.pick(founders.length > 0 && this.#chance.oneIn(2) ? founders : candidates);
+  }
+
+  async #replace(lost: readonly Machine[]): Promise<void> {
+    const site = this.#site;
+    const { counters, hasAutopilot, onRetired } = this.#context;
+    const keepsAddress = this.#chance.oneIn(3);
+    const hosts = keepsAddress ? lost.map(({ host }) => host) : site.takeHosts(lost.length);
+    for (const machine of lost) {
+      site.retire(machine);
+      machine.crash(this.#chance.oneIn(2));
+    }
+    const successors = lost.map(({ name }, at) => site.newMachine(name, hosts[at] as string));
+    site.members = [...site.members, ...successors];
+    this.#begin('replacement', successors);
+    for (const machine of successors) {
+      machine.flags = site.flagsOf(machine);
+      machine.start();
+    }
+    for (const machine of lost) onRetired(machine);
+    const isListed = successors.every(({ flags }) => flags.join === undefined);
+    if (hasAutopilot && keepsAddress && isListed && site.absent.size === 0) {
+      counters.add('replacement left to the autopilot');
+      return;
+    }
+    for (const machine of successors) await this.#operator.replace(machine);
+  }
+
+  async #changeAddress(machine: Machine, movesFiles: boolean): Promise<void> {
+    const site = this.#site;
+    await this.#restart([machine], () => {
+      machine.host = site.takeHosts(1)[0] as string;
+      machine.flags = site.flagsOf(machine);
+      if (movesFiles) machine.moveFiles();
+    });
+    await this.#operator.add(machine);
+    for (const member of site.members) member.flags = site.flagsOf(member);
+  }
+
+  async #changeAllAddresses(): Promise<void> {
+    const site = this.#site;
+    await this.#restart(site.members, () => {
+      const hosts = site.takeHosts(site.members.length);
+      for (const [at, machine] of site.members.entries()) machine.host = hosts[at] as string;
+      for (const machine of site.members) machine.flags = site.joinFlagsOf(machine);
+    });
+    for (const machine of site.members) await this.#operator.add(machine);
+  }
+
+  async #stop(machines: readonly Machine[]): Promise<void> {
+    for (const machine of machines) {
+      machine.isEnabled = false;
+      machine.terminate();
+    }
+    await this.#operator.until('the shutdown', () => machines.every(({ isUp }) => !isUp));
+  }
+
+  async #restart(machines: readonly Machine[], whileStopped: () => void): Promise<void> {
+    await this.#stop(machines);
+    whileStopped();
+    for (const machine of machines) {
+      machine.isEnabled = !this.#site.absent.has(machine);
+      machine.start();
+    }
+  }
+
+  #begin(what: string, subjects: readonly Machine[]): void {
+    this.#site.subjects = subjects;
+    this.#operator.log('performs', `${what} ${subjects.map(({ label }) => label).join(' ')}`);
+  }
+
+  /** Waits for a healthy cluster, and applies the manual's remedy wherever the wrong directory has a member's name. */
+  async #settle(): Promise<void> {
+    const site = this.#site;
+    for (;;) {
+      await this.#operator.until('a healthy cluster', () => this.#isHealthy() || this.#usurper() !== undefined);
+      const usurper = this.#usurper();
+      if (usurper === undefined) return;
+      this.#context.counters.add('retired machine rejoined');
+      this.#operator.log('performs', `second removal of ${usurper.label}`);
+      await this.#operator.insist('member-remove', { name: usurper.name });
+      site.scrap(usurper);
+      const successor = site.members.find(({ name }) => name === usurper.name);
+      if (successor !== undefined) await this.#operator.replace(successor);
+    }
+  }
+
+  #awaitHealth(): Promise<void> {
+    return this.#operator.until('a healthy cluster', () => this.#isHealthy());
+  }
+
+  /** A retired machine that runs, and is registered under its name. */
+  #usurper(): Machine | undefined {
+    const leader = this.#site.leader?.service;
+    return [...this.#site.retired].find(
+      ({ name, instanceId, isUp }) =>
+        isUp && leader?.isServing === true && leader.driver.instanceOf(name) === instanceId,
+    );
+  }
+
+  /** Whether exactly the members vote, and all that are present are registered, up to date and linked to each other. */
+  #isHealthy(): boolean {
+    const { leader, members, present } = this.#site;
+    if (leader?.service?.isServing !== true || !members.includes(leader)) return false;
+    const { driver } = leader.service;
+    const { configuration, term } = driver.status();
+    const { voters, learners } = configuration;
+    if (learners.length > 0 || voters.length !== members.length) return false;
+    if (!members.every(({ name }) => voters.includes(name))) return false;
+    return present.every(({ name, instanceId, service }) => {
+      if (service === undefined || service.whyNotReady() !== undefined) return false;
+      const links = service.peers().filter(({ isConnected }) => isConnected);
+      return (
+        driver.instanceOf(name) === instanceId &&
+        service.driver.status().term === term &&
+        present.every((other) => other.name === name || links.some((link) => link.name === other.name))
+      );
+    });
+  }
+}

@@ -1,0 +1,190 @@
+import { Chance, type World } from '@lockd/raft/testing';
+import { clientUrlOf, Internet } from 'lockd/service';
+import { SECOND_US } from '../raft/member-faults.ts';
+import { JobBook } from '../service/restores/job-book.ts';
+import { OneHistory } from '../service/restores/one-history.ts';
+import type { InjectedFault, Limits, Print, SimulationRequest, SimulationResult } from '../simulation.ts';
+import { FaultInjector } from '../world/fault-injector.ts';
+import { activeNoise, limited, type NoiseSources } from '../world/noise.ts';
+import { type Run, type RunParts, runOnce } from '../world/run.ts';
+import { AnchorClient, WorkerClient } from './clients.ts';
+import { Faults, LIFE_FAULTS } from './faults.ts';
+import { Judge } from './judge.ts';
+import type { Machine, MachineContext } from './machine.ts';
+import { Operator } from './operator.ts';
+import { Procedures } from './procedures.ts';
+import { HOSTS, Site } from './site.ts';
+
+/** The SDK's default. */
+const TTL_MS = 15_000;
+/** Far longer than the steps of a life may take together. */
+const LIFE_US = 3_600 * SECOND_US;
+
+interface LifeProfile {
+  /** The number of founders. */
+  readonly nodes: number;
+  /** The number of clients, besides the one that holds a lock throughout. */
+  readonly clients: number;
+  readonly procedures: number;
+  readonly faults: ReadonlySet<string>;
+  readonly hasReturns: boolean;
+  readonly hasAutopilot: boolean;
+  readonly hasSmallAppends: boolean;
+}
+
+const NOISE: NoiseSources<LifeProfile> = {
+  returns: () => ({ hasReturns: false }),
+  autopilot: () => ({ hasAutopilot: false }),
+  appends: () => ({ hasSmallAppends: false }),
+};
+
+/**
+ * Runs the life of a standalone cluster with production's settings: its bootstrap, and several procedures of the
+ * manual. Faults are few, because elections and snapshots erase the state in which a quiet cluster lives for months.
+ */
+export function simulateLives(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
+  const { seed, limits = {} } = request;
+  const chance = Chance.of(seed, 'life');
+  const founders = chance.pick([1, 1, 1, 2, 3, 3, 3, 4, 5, 5]);
+  const drawn: LifeProfile = {
+    nodes: request.nodes ?? founders,
+    clients: 2,
+    procedures: chance.between(4, 7),
+    faults: new Set(LIFE_FAULTS),
+    hasReturns: !chance.oneIn(3),
+    hasAutopilot: chance.oneIn(4),
+    hasSmallAppends: chance.oneIn(2),
+  };
+  const profile = limited(drawn, NOISE, request);
+  const drawing = { ...profile, restless: activeNoise(profile, NOISE) };
+  return runOnce(request, print, drawing, (parts) => new Life(seed, parts, profile, limits));
+}
+
+class Life implements Run {
+  readonly #world: World;
+  readonly #profile: LifeProfile;
+  readonly #limits: Limits;
+  readonly #chance: Chance;
+  readonly #site: Site;
+  readonly #operator: Operator;
+  readonly #procedures: Procedures;
+  readonly #injector: FaultInjector;
+  readonly #faults: Faults;
+  readonly #anchor: AnchorClient;
+  readonly #workers: readonly WorkerClient[];
+
+  constructor(seed: number, parts: RunParts, profile: LifeProfile, limits: Limits) {
+    const { world, counters } = parts;
+    const chance = Chance.of(seed, 'lives');
+    this.#world = world;
+    this.#profile = profile;
+    this.#limits = limits;
+    this.#chance = chance;
+    const shape = { minDelayUs: 100, maxDelayUs: 1_500, retransmitPerMille: 0, extraDelayUs: 0 };
+    const internet = new Internet(world, chance.split('internet'), shape, counters);
+    const judge = new Judge(parts);
+    const machines: MachineContext = {
+      ...parts,
+      ...profile,
+      internet,
+      onTransition: (machine, event) => {
+        judge.onTransition(machine, event);
+        this.#faults.onTransition(machine, event);
+      },
+      applies: (machine, index, term, entry) => judge.applies(machine, index, term, entry),
+      compare: ({ label }, index, stateHash) => judge.truth.compare(label, index, stateHash),
+    };
+    const site = new Site(profile.nodes, machines, chance.split('site'));
+    const onCommand = (): void => this.#faults.onCommand();
+    const operator = new Operator({ ...parts, internet, site, onCommand }, chance.split('operator'));
+    const onRetired = (machine: Machine): void => this.#planReturn(machine);
+    // No fault comes by the clock, so the schedule is empty.
+    const schedule = { enabled: [], everyUs: 0, untilUs: 0, chance, ambushChance: chance.split('faults'), limits };
+    const injector = new FaultInjector(parts, schedule);
+    this.#site = site;
+    this.#operator = operator;
+    this.#injector = injector;
+    this.#procedures = new Procedures({ ...profile, site, operator, counters, onRetired }, chance.split('procedures'));
+    this.#faults = new Faults({ ...profile, world, internet, injector, site, operator });
+    const clients = {
+      ...parts,
+      seed,
+      internet,
+      judge,
+      ttlMs: TTL_MS,
+      history: new OneHistory(world, counters, TTL_MS),
+      jobs: new JobBook(),
+      currentEndpoints: () => site.members.map(({ host }) => clientUrlOf(host)),
+      allEndpoints: HOSTS.map(clientUrlOf),
+    };
+    this.#anchor = new AnchorClient('c0', clients);
+    this.#workers = Array.from({ length: profile.clients }, (_, at) => new WorkerClient(`c${at + 1}`, clients));
+  }
+
+  get strikes(): readonly InjectedFault[] {
+    return this.#injector.cameAbout;
+  }
+
+  chaos(): Promise<void> {
+    const { procedures } = this.#profile;
+    const { untilMs } = this.#limits;
+    if (untilMs !== undefined) this.#world.at(1000 * untilMs, () => this.#injector.end());
+    const chance = this.#chance.split('plan');
+    // The bootstrap has the number 0.
+    const disturbed = Array.from({ length: chance.pick([1, 2, 2, 3, 3, 3]) }, () => chance.between(0, procedures));
+    return this.#play(async () => {
+      for (const client of [this.#anchor, ...this.#workers]) client.start();
+      for (let number = 0; number <= procedures; number += 1) {
+        for (const _ of disturbed.filter((one) => one === number)) this.#arm(number);
+        await (number === 0 ? this.#procedures.bootstrap() : this.#procedures.performAny());
+        await this.#operator.until('the first grant', () => this.#anchor.isHolding);
+        if (number === procedures) this.#faults.strikeRest();
+        await this.#operator.sleep(chance.pick([0, 50, 500]));
+      }
+      await this.#operator.until('the last fault', () => this.#faults.isQuiet);
+    });
+  }
+
+  conclude(): Promise<void> {
+    this.#injector.end();
+    return this.#play(async () => {
+      await this.#procedures.complete();
+      const sinceUs = this.#world.nowUs;
+      await this.#operator.until('the last grants', () => this.#workers.every(({ servedUs }) => servedUs >= sinceUs));
+      await this.#anchor.release();
+    });
+  }
+
+  abandon(): void {
+    for (const client of [this.#anchor, ...this.#workers]) client.finish();
+    this.#operator.leave();
+  }
+
+  #arm(procedure: number): void {
+    const kinds = LIFE_FAULTS.filter((fault) => this.#profile.faults.has(fault));
+    const ambush = this.#injector.ambush('procedure', String(procedure), kinds.length > 0 ? 1000 : 0);
+    if (ambush !== undefined) this.#faults.arm({ ...ambush, fault: ambush.chance.pick(kinds) });
+  }
+
+  /** A retired machine may boot during its replacement, during a later procedure, or only in a fault. */
+  #planReturn(machine: Machine): void {
+    const chance = this.#chance.split(`return ${this.#site.machines.indexOf(machine)}`);
+    const withinUs = chance.pick([200_000, 2 * SECOND_US, 2 * SECOND_US, undefined]);
+    if (this.#profile.hasReturns && withinUs !== undefined)
+      this.#world.in(chance.below(withinUs), () => this.#site.boot(machine));
+  }
+
+  async #play(program: () => Promise<void>): Promise<void> {
+    const world = this.#world;
+    let isOver = false;
+    world.in(0, () => {
+      world.touch();
+      program().then(
+        () => (isOver = true),
+        (error: unknown) => world.fail(error),
+      );
+    });
+    await world.run(world.nowUs + LIFE_US, () => isOver);
+    if (!isOver) throw new Error('the life does not end');
+  }
+}
