@@ -119,6 +119,7 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'replacement left to the autopilot',
     'retired machine booted',
     'retired machine rejoined',
+    'retired machine had to be stopped',
     'absent member was needed',
   ],
 };

@@ -20,7 +20,7 @@ export interface ClientContext extends LoneContext {
 const ANCHOR = 'anchor';
 /** Longer than any outage that a life may have, so that nothing excuses the loss of the lock. */
 const ANCHOR_TTL_MS = 300_000;
-const TIMEOUT_MS = 2_000;
+const TIMEOUT_MS = 2_500;
 const KEEP_MS = 3_600_000;
 
 /** Acquires one lock as soon as the cluster serves, and holds it for the whole life. */
@@ -79,7 +79,7 @@ export class WorkerClient extends LoneClient<ClientContext> {
             history.granted(this.host, lock);
             this.servedUs = world.nowUs;
             counters.add('lock granted');
-            await time.sleep(chance.between(50, 1_000), lock.signal);
+            await time.sleep(chance.between(200, 2_000), lock.signal);
           });
           const job = `job ${chance.between(1, jobs.size + 2)}`;
           const options = { key: job, wait: TIMEOUT_MS, keep: KEEP_MS };
@@ -90,7 +90,7 @@ export class WorkerClient extends LoneClient<ClientContext> {
       };
       await work().catch(expected);
       await client?.close();
-      await time.sleep(chance.between(10, 300));
+      await time.sleep(chance.between(10, 1_000));
     }
   }
 }

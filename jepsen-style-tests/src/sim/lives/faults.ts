@@ -6,31 +6,34 @@ import { StreamCuts } from '../service/stream-cuts.ts';
 import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
 import type { Machine } from './machine.ts';
 import type { Operator } from './operator.ts';
+import { pickByWeight } from './pick-by-weight.ts';
 import { HOSTS, type Site } from './site.ts';
 
-/** The faults of a life. The subjects are the members that the current procedure is about. */
-export const LIFE_FAULTS = [
-  'leader crashes',
-  'leader freezes',
-  'leader cut off',
-  'subjects crash',
-  'subjects cut off',
-  'subjects cut off with stale nodes',
-  'all nodes crash',
-  'member stays down',
-  'one link cut',
-  'command interrupted',
-] as const;
+/** The faults of a life, with their weights. The subjects are the members that the current procedure is about. */
+const FAULT_WEIGHTS = {
+  'leader crashes': 2,
+  'leader freezes': 1,
+  'leader cut off': 1,
+  'subjects crash': 2,
+  'subjects cut off': 2,
+  'subjects cut off with stale nodes': 2,
+  'all nodes crash': 1,
+  'member stays down': 4,
+  'one link cut': 1,
+  'command interrupted': 1,
+} as const;
+type Fault = keyof typeof FAULT_WEIGHTS;
+export const LIFE_FAULTS: readonly string[] = Object.keys(FAULT_WEIGHTS);
 
-/** The steps at which a fault can strike. Each strikes at one of the first `times` occurrences after it was armed. */
+/** The steps at which a fault strikes: at one of the first `times` occurrences after it was armed. */
 const STEPS = {
-  command: { times: 3 },
-  'subject-starts': { times: 2 },
-  'subject-installs': { times: 1 },
-  'subject-stores': { times: 6 },
-  configuration: { times: 10 },
-  election: { times: 4 },
-  commit: { times: 8 },
+  command: { weight: 1, times: 3 },
+  'subject-starts': { weight: 1, times: 2 },
+  'subject-installs': { weight: 3, times: 1 },
+  'subject-stores': { weight: 2, times: 6 },
+  configuration: { weight: 1, times: 10 },
+  election: { weight: 1, times: 4 },
+  commit: { weight: 1, times: 8 },
 } as const;
 type Step = keyof typeof STEPS;
 
@@ -67,9 +70,12 @@ export class Faults {
     return this.#context.world.nowUs > this.#untilUs;
   }
 
-  /** Arms a fault. If its step does not occur in the current procedure, it waits for the next one. */
-  arm(drawn: Drawn): void {
-    const step = drawn.chance.pick(Object.keys(STEPS) as Step[]);
+  /** Arms a fault of one of these kinds. If its step does not occur in the current procedure, it waits for the next. */
+  arm({ name, chance }: Omit<Drawn, 'fault'>, kinds: ReadonlySet<string>): void {
+    const faults = LIFE_FAULTS.filter((fault) => kinds.has(fault)) as Fault[];
+    if (faults.length === 0) return;
+    const drawn = { name, chance, fault: pickByWeight(chance, faults, (fault) => FAULT_WEIGHTS[fault]) };
+    const step = pickByWeight(chance, Object.keys(STEPS) as Step[], (each) => STEPS[each].weight);
     this.#armed.push({ drawn, step, left: drawn.chance.between(1, STEPS[step].times) });
   }
 
@@ -116,7 +122,7 @@ export class Faults {
     const subjects = site.subjects.length > 2 ? [actor ?? any] : site.subjects.length > 0 ? site.subjects : [any];
     const lastsUs = chance.pick([50_000, 1_500_000, 3 * SECOND_US, 3 * SECOND_US]);
     this.#lasts(lastsUs);
-    switch (drawn.fault as (typeof LIFE_FAULTS)[number]) {
+    switch (drawn.fault as Fault) {
       case 'leader crashes':
         return this.#crash([leader], chance, lastsUs);
       case 'leader freezes':

@@ -77,6 +77,10 @@ export class Machine {
     return this.#instanceId;
   }
 
+  get hasSnapshot(): boolean {
+    return this.#disk.names().files.some((file) => file.startsWith('snapshot-'));
+  }
+
   /** Starts the node, unless it runs or is disabled. */
   start(): void {
     if (!this.isEnabled || this.#process !== undefined) return;

@@ -168,12 +168,18 @@ export class Operator {
     }
   }
 
-  /** Whether a member takes the retired machine for its namesake, and the cluster can do without both. */
-  #isInTheWay({ name, host, isUp }: Machine): boolean {
+  /**
+   * Whether a member that cannot know better is linked to the retired machine, and the cluster can do without that name.
+   * A member with a leader of another name knows the registered directory.
+   */
+  #isInTheWay({ name, host, instanceId, isUp }: Machine): boolean {
     const { site } = this.#context;
-    const isLinked = site.members.some(({ service }) =>
-      service?.peers().some((peer) => peer.name === name && peer.isConnected && peer.client === clientUrlOf(host)),
-    );
+    const isLinked = site.members.some(({ service }) => {
+      const link = service?.peers().find((peer) => peer.name === name && peer.isConnected);
+      if (service === undefined || link?.client !== clientUrlOf(host)) return false;
+      const { driver } = service;
+      return (driver.status().leader ?? name) === name || (driver.instanceOf(name) ?? instanceId) === instanceId;
+    });
     return isUp && isLinked && site.hasQuorumWithout(site.members.filter((member) => member.name === name));
   }
 }

@@ -2,6 +2,7 @@ import type { Chance } from '@lockd/raft/testing';
 import type { Counters } from '../world/counters.ts';
 import type { Machine } from './machine.ts';
 import type { Operator } from './operator.ts';
+import { pickByWeight } from './pick-by-weight.ts';
 import type { Site } from './site.ts';
 
 /** The procedures of `docs/deploy/standalone.md` and `docs/reference/cluster.md`, after the bootstrap. */
@@ -10,6 +11,7 @@ export const PROCEDURES = [
   'remove',
   'replace',
   'replace two',
+  'restart after an absence',
   'transfer',
   'snapshot',
   'rolling restart',
@@ -18,7 +20,7 @@ export const PROCEDURES = [
   'move files',
   'move all files',
 ] as const;
-type Procedure = (typeof PROCEDURES)[number];
+export type Procedure = (typeof PROCEDURES)[number];
 
 /** How long the operator waits for an initial member, before using `--found`. */
 const FOUND_AFTER_MS = 2_000;
@@ -58,32 +60,36 @@ export class Procedures {
     if (!hasBegun()) await operator.sleep(FOUND_AFTER_MS);
     if (!hasBegun() && site.hasQuorumWithout([])) {
       this.#context.counters.add('bootstrap with --found');
+      // These have begun a cluster of their own, and can never join the one that the others begin now.
+      const strays = [...site.absent].filter(({ hasSnapshot }) => hasSnapshot);
       site.subjects = [];
       const founder = this.#chance.pick(site.present);
       const { flags } = founder;
       await this.#restart([founder], () => {
         founder.flags = { ...flags, found: true };
       });
-      await this.#awaitHealth();
+      await operator.until('the first leader', () => site.leader?.service?.isServing === true);
       founder.flags = flags;
+      if (strays.length > 0) await this.#replace(strays);
     }
     await this.#settle();
   }
 
-  /** Performs one of the procedures that the manual allows in the cluster's state. */
-  async performAny(): Promise<void> {
+  /** Chooses one of the procedures that the manual allows in the cluster's state. */
+  choose(): Procedure {
     const weights = this.#weights();
-    const procedure = this.#chance.pick(PROCEDURES.flatMap((name) => Array<Procedure>(weights[name]).fill(name)));
+    return pickByWeight(this.#chance, PROCEDURES, (procedure) => weights[procedure]);
+  }
+
+  async perform(procedure: Procedure): Promise<void> {
     this.#context.counters.add(`procedure: ${procedure}`);
-    await this.#perform(procedure);
+    await this.#takeSteps(procedure);
     await this.#settle();
   }
 
-  /** Restarts the absent members, which must then catch up. */
-  async complete(): Promise<void> {
-    this.#begin('completion', [...this.#site.absent]);
-    for (const machine of this.#site.absent) this.#site.bringBack(machine);
-    await this.#settle();
+  /** Leaves a healthy cluster in which no member is absent. */
+  complete(): Promise<void> {
+    return this.#site.absent.size > 0 ? this.perform('restart after an absence') : this.#settle();
   }
 
   #weights(): Readonly<Record<Procedure, number>> {
@@ -94,6 +100,7 @@ export class Procedures {
       remove: members.length === 1 ? 0 : members.length === 2 ? 12 : 5,
       replace: canLose(1) ? 20 : absent.size > 0 ? 8 : 0,
       'replace two': canLose(2) ? 8 : 0,
+      'restart after an absence': absent.size > 0 ? 3 : 0,
       transfer: present.length > 1 ? 3 : 0,
       snapshot: 1,
       'rolling restart': canLose(1) ? 1 : 0,
@@ -104,7 +111,7 @@ export class Procedures {
     };
   }
 
-  async #perform(procedure: Procedure): Promise<void> {
+  async #takeSteps(procedure: Procedure): Promise<void> {
     const site = this.#site;
     const chance = this.#chance;
     const any = chance.pick(site.present);
@@ -117,6 +124,8 @@ export class Procedures {
         return this.#replace([this.#chooseLost()]);
       case 'replace two':
         return this.#replace(chance.sample(site.present, 2));
+      case 'restart after an absence':
+        return this.#endAbsence();
       case 'transfer':
         this.#begin(procedure, [any]);
         return this.#operator.insist('transfer-leader', { name: any.name });
@@ -152,13 +161,13 @@ export class Procedures {
     const name = this.#chance.pick(site.freeNames);
     if (site.machines.some((machine) => machine.name === name)) this.#context.counters.add('former name added');
     const machine = site.newMachine(name, site.takeHosts(1)[0] as string);
-    machine.flags = site.joinFlagsOf(machine);
     site.members = [...site.members, machine];
+    machine.flags = site.flagsOf(machine);
     this.#begin('addition', [machine]);
     await this.#operator.add(machine);
     machine.start();
     await this.#operator.insist('member-promote', { name });
-    site.followAdvice();
+    site.reviewFlags();
   }
 
   async #remove(machine: Machine): Promise<void> {
@@ -168,7 +177,7 @@ export class Procedures {
     site.retire(machine);
     await this.#stop([machine]);
     this.#context.onRetired(machine);
-    site.followAdvice();
+    site.reviewFlags();
     if (site.members.length === 1) this.#context.counters.add('shrunk to one voter');
   }
 
@@ -183,7 +192,7 @@ export class Procedures {
   async #replace(lost: readonly Machine[]): Promise<void> {
     const site = this.#site;
     const { counters, hasAutopilot, onRetired } = this.#context;
-    const keepsAddress = this.#chance.oneIn(3);
+    const keepsAddress = this.#chance.oneIn(hasAutopilot ? 2 : 5);
     const hosts = keepsAddress ? lost.map(({ host }) => host) : site.takeHosts(lost.length);
     for (const machine of lost) {
       site.retire(machine);
@@ -205,6 +214,16 @@ export class Procedures {
     for (const machine of successors) await this.#operator.replace(machine);
   }
 
+  /** One of them leads as soon as it can, while it may still have the links of its outdated log. */
+  async #endAbsence(): Promise<void> {
+    const site = this.#site;
+    const returning = [...site.absent];
+    this.#begin('restart', returning);
+    for (const machine of returning) site.bringBack(machine);
+    const { name } = this.#chance.pick(returning);
+    await this.#operator.insist('transfer-leader', { name });
+  }
+
   async #changeAddress(machine: Machine, movesFiles: boolean): Promise<void> {
     const site = this.#site;
     await this.#restart([machine], () => {
@@ -221,7 +240,8 @@ export class Procedures {
     await this.#restart(site.members, () => {
       const hosts = site.takeHosts(site.members.length);
       for (const [at, machine] of site.members.entries()) machine.host = hosts[at] as string;
-      for (const machine of site.members) machine.flags = site.joinFlagsOf(machine);
+      site.dropInitialCluster();
+      for (const machine of site.members) machine.flags = site.flagsOf(machine);
     });
     for (const machine of site.members) await this.#operator.add(machine);
   }
@@ -262,10 +282,6 @@ export class Procedures {
       const successor = site.members.find(({ name }) => name === usurper.name);
       if (successor !== undefined) await this.#operator.replace(successor);
     }
-  }
-
-  #awaitHealth(): Promise<void> {
-    return this.#operator.until('a healthy cluster', () => this.#isHealthy());
   }
 
   /** A retired machine that runs, and is registered under its name. */

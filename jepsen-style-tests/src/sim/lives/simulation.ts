@@ -12,13 +12,21 @@ import { Faults, LIFE_FAULTS } from './faults.ts';
 import { Judge } from './judge.ts';
 import type { Machine, MachineContext } from './machine.ts';
 import { Operator } from './operator.ts';
-import { Procedures } from './procedures.ts';
+import { type Procedure, Procedures } from './procedures.ts';
 import { HOSTS, Site } from './site.ts';
 
 /** The SDK's default. */
 const TTL_MS = 15_000;
 /** Far longer than the steps of a life may take together. */
 const LIFE_US = 3_600 * SECOND_US;
+/** The chance that a procedure gets one more of the run's faults, in thousandths. The last one gets those that are left. */
+const FAULT_ODDS: Readonly<Partial<Record<Procedure, number>> & Record<'bootstrap' | 'other', number>> = {
+  bootstrap: 300,
+  add: 150,
+  replace: 500,
+  'replace two': 500,
+  other: 300,
+};
 
 interface LifeProfile {
   /** The number of founders. */
@@ -45,14 +53,14 @@ const NOISE: NoiseSources<LifeProfile> = {
 export function simulateLives(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
   const { seed, limits = {} } = request;
   const chance = Chance.of(seed, 'life');
-  const founders = chance.pick([1, 1, 1, 2, 3, 3, 3, 4, 5, 5]);
+  const founders = chance.pick([1, 1, 1, 2, 3, 3, 4, 5, 5, 5]);
   const drawn: LifeProfile = {
     nodes: request.nodes ?? founders,
     clients: 2,
-    procedures: chance.between(4, 7),
+    procedures: chance.between(2, 5) + Math.max(0, 3 - founders),
     faults: new Set(LIFE_FAULTS),
-    hasReturns: !chance.oneIn(3),
-    hasAutopilot: chance.oneIn(4),
+    hasReturns: !chance.oneIn(4),
+    hasAutopilot: chance.oneIn(5),
     hasSmallAppends: chance.oneIn(2),
   };
   const profile = limited(drawn, NOISE, request);
@@ -130,13 +138,14 @@ class Life implements Run {
     const { untilMs } = this.#limits;
     if (untilMs !== undefined) this.#world.at(1000 * untilMs, () => this.#injector.end());
     const chance = this.#chance.split('plan');
-    // The bootstrap has the number 0.
-    const disturbed = Array.from({ length: chance.pick([1, 2, 2, 3, 3, 3]) }, () => chance.between(0, procedures));
+    let faults = chance.pick([1, 2, 2, 3, 3, 3]);
     return this.#play(async () => {
       for (const client of [this.#anchor, ...this.#workers]) client.start();
       for (let number = 0; number <= procedures; number += 1) {
-        for (const _ of disturbed.filter((one) => one === number)) this.#arm(number);
-        await (number === 0 ? this.#procedures.bootstrap() : this.#procedures.performAny());
+        const procedure = number === 0 ? undefined : this.#procedures.choose();
+        const odds = procedure === undefined ? FAULT_ODDS.bootstrap : (FAULT_ODDS[procedure] ?? FAULT_ODDS.other);
+        for (; faults > 0 && (number === procedures || chance.perMille(odds)); faults -= 1) this.#arm(number);
+        await (procedure === undefined ? this.#procedures.bootstrap() : this.#procedures.perform(procedure));
         await this.#operator.until('the first grant', () => this.#anchor.isHolding);
         if (number === procedures) this.#faults.strikeRest();
         await this.#operator.sleep(chance.pick([0, 50, 500]));
@@ -161,9 +170,8 @@ class Life implements Run {
   }
 
   #arm(procedure: number): void {
-    const kinds = LIFE_FAULTS.filter((fault) => this.#profile.faults.has(fault));
-    const ambush = this.#injector.ambush('procedure', String(procedure), kinds.length > 0 ? 1000 : 0);
-    if (ambush !== undefined) this.#faults.arm({ ...ambush, fault: ambush.chance.pick(kinds) });
+    const ambush = this.#injector.ambush('procedure', String(procedure), 1000);
+    if (ambush !== undefined) this.#faults.arm(ambush, this.#profile.faults);
   }
 
   /** A retired machine may boot during its replacement, during a later procedure, or only in a fault. */

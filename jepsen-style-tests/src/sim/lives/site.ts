@@ -23,6 +23,7 @@ export class Site {
   readonly #founders: readonly NodeId[];
   readonly #context: MachineContext;
   readonly #chance: Chance;
+  #keepsInitialCluster = true;
 
   constructor(founders: number, context: MachineContext, chance: Chance) {
     this.#context = context;
@@ -111,28 +112,25 @@ export class Site {
     machine.start();
   }
 
-  /** A member's flags with today's addresses. A founder keeps `--initial-cluster` while the manual allows that. */
+  /** A member's flags, with today's addresses. */
   flagsOf(machine: Machine): Flags {
     const founders = this.members.filter((member) => this.isFounder(member));
-    const keepsList = founders.length === this.#founders.length && !this.#canOutvoteFounders;
-    return keepsList && this.isFounder(machine) ? { initialCluster: listOf(founders) } : this.joinFlagsOf(machine);
-  }
-
-  joinFlagsOf(machine: Machine): Flags {
     const others = this.members.filter((member) => member !== machine);
-    return others.length === 0
-      ? { initialCluster: listOf([machine]) }
-      : { initialCluster: new Map(), join: listOf(others) };
+    if (others.length === 0) return { initialCluster: listOf([machine]) };
+    if (this.#keepsInitialCluster && founders.includes(machine)) return { initialCluster: listOf(founders) };
+    return { initialCluster: new Map(), join: listOf(others) };
   }
 
-  /** Replaces `--initial-cluster` with `--join` for the next start, if `lockd status` advises that. */
-  followAdvice(): void {
-    if (!this.#canOutvoteFounders) return;
-    for (const machine of this.members) if (machine.flags.join === undefined) machine.flags = this.joinFlagsOf(machine);
+  /** Replaces `--initial-cluster` with `--join`, from each member's next start. */
+  dropInitialCluster(): void {
+    this.#keepsInitialCluster = false;
+    for (const machine of this.members) if (machine.flags.join === undefined) machine.flags = this.flagsOf(machine);
   }
 
-  get #canOutvoteFounders(): boolean {
-    return 2 * this.members.filter((member) => !this.isFounder(member)).length > this.members.length;
+  /** Drops `--initial-cluster` if it lists a former member, or if `lockd status` advises that. */
+  reviewFlags(): void {
+    const founders = this.members.filter((member) => this.isFounder(member)).length;
+    if (founders < this.#founders.length || 2 * founders < this.members.length) this.dropInitialCluster();
   }
 
   /** The state of every member and of every other running node, for a failure's message. */
