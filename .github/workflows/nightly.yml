@@ -24,7 +24,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        world: [raft, service, embedded, kubernetes]
+        world: [raft, service, embedded, kubernetes, lives]
     runs-on: ubuntu-24.04
     timeout-minutes: 190
     steps:

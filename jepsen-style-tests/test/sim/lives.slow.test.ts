@@ -1,0 +1,22 @@
+import { expect, test } from 'vitest';
+import { simulateLives } from '../../src/sim/lives/simulation.ts';
+
+// The bugs in `planted/bugs/identity.ts` show that the checks of this simulation can fail.
+test.for([1, 2, 3, 4])(
+  "a standalone cluster keeps its locks and finishes the manual's procedures, with one to three faults at their steps (seed %d)",
+  { timeout: 240_000 },
+  async (seed) => {
+    const { failure, strikes, counts } = await simulateLives({ seed, world: 'lives' });
+    expect(failure).toBeUndefined();
+    expect([1, 2, 3]).toContain(strikes.length);
+    expect(counts['lock granted']).toBeGreaterThan(0);
+  },
+);
+
+test('a life is reproducible from its seed, also while its trace is printed', async () => {
+  const request = { seed: 5, world: 'lives' } as const;
+  const lines: string[] = [];
+  const traced = await simulateLives(request, (line) => lines.push(line));
+  expect(lines).toHaveLength(traced.events);
+  expect(await simulateLives(request)).toEqual(traced);
+}, 240_000);
