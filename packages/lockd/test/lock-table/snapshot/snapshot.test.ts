@@ -3,13 +3,17 @@ import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { encodeCommand } from '../../../src/lock-table/commands/command.ts';
 import { type Command, MODE, OP, type Options } from '../../../src/lock-table/commands/definitions.ts';
+import { LATEST_LEVEL } from '../../../src/lock-table/commands/levels.ts';
 import { LockTable } from '../../../src/lock-table/lock-table.ts';
 import { completionKey } from '../../../src/lock-table/state/completions.ts';
 import { TABLE_LIMITS, type TableLimits } from '../../../src/lock-table/state/limits.ts';
+import type { TableSink } from '../../../src/lock-table/state/sink.ts';
 import { SILENT_SINK } from '../../../src/lock-table/state/state.ts';
+import { everyField } from '../every-field.ts';
 import { LeaderBooks } from '../leader-books.ts';
-import { keyedScript, type Step, script } from '../scripts.ts';
-import { chunksOf, restored, TableFixture, tableAt } from '../table-fixture.ts';
+import { recordingSink } from '../recording-sink.ts';
+import { keyedScript, type Step, script, story } from '../scripts.ts';
+import { chunksOf, LEVELS, restored, TableFixture, tableAt } from '../table-fixture.ts';
 
 // The property tests run thousands of cases, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
@@ -53,10 +57,16 @@ function logOf(steps: readonly Step[], limits: TableLimits, level: number): Entr
   return log;
 }
 
-function applyTo(table: LockTable, log: readonly Entry[], from: number, to: number): void {
+function applyTo(
+  table: LockTable,
+  log: readonly Entry[],
+  from: number,
+  to: number,
+  sink: TableSink = SILENT_SINK,
+): void {
   for (let index = from; index <= to; index++) {
     const entry = log[index - 1]!;
-    table.applyEntry(encodeCommand(entry.command), index, entry.term, SILENT_SINK);
+    table.applyEntry(encodeCommand(entry.command), index, entry.term, sink);
   }
 }
 
@@ -138,6 +148,38 @@ describe('snapshots', () => {
       );
     });
   }
+
+  test('a restored table has every field of the original and reports the same events, whatever changed while its snapshot was written (guarantees 1, 6 and 7)', () => {
+    fc.assert(
+      fc.property(
+        fc.oneof(script(80), keyedScript(80), story),
+        fc.constantFrom(LATEST_LEVEL, ...LEVELS),
+        fc.constantFrom(TABLE_LIMITS, SMALL),
+        fc.noBias(fc.nat(1000)),
+        fc.integer({ min: 1, max: 5 }),
+        (steps, level, limits, cut, pace) => {
+          const log = logOf(steps, limits, level);
+          const at = cut % (log.length + 1);
+          const original = tableAt(level, limits);
+          applyTo(original, log, 1, at);
+          const copy = restored(snapshotDuring(tableAt(level, limits), log, at, pace, 1), limits);
+          // A snapshot has no `noticeIndex`, so a restored session must wait for the snapshot's index.
+          const fields = everyField(original, at);
+          expect(everyField(copy), 'at the index of the snapshot').toEqual(fields);
+          const records = original.describe().map((line): unknown[] => JSON.parse(line));
+          const reordered = original.derive(() => (cut % 2 === 0 ? records : records.reverse()));
+          expect(everyField(reordered), 'with the records in another order').toEqual(fields);
+
+          const [originalEvents, copyEvents] = [recordingSink(), recordingSink()];
+          applyTo(original, log, at + 1, log.length, originalEvents);
+          applyTo(copy, log, at + 1, log.length, copyEvents);
+          expect(copyEvents.take()).toEqual(originalEvents.take());
+          expect(everyField(copy), 'after the rest of the log').toEqual(everyField(original, at));
+        },
+      ),
+      { numRuns: sampleSize(50) },
+    );
+  });
 
   test('a snapshot does not include a re-entrant acquire that is applied while the snapshot is being read', () => {
     const commands: Command[] = [
@@ -347,12 +389,18 @@ describe('snapshots', () => {
   });
 });
 
-test("a restored table does not let a renewal's acknowledgement overtake the session's last notice", () => {
-  const fixture = new TableFixture();
-  const holder = fixture.open('holder');
-  holder.acquire('job');
-  fixture.open('thief').acquire('job', 0, { steal: true });
-  const copy = restored(chunksOf(fixture.table.beginSnapshot()));
-  expect(fixture.table.noticeIndexOf(holder.id)).toBe(fixture.index);
-  expect(copy.noticeIndexOf(holder.id)).toBe(fixture.index);
-});
+test.each(['is idle', 'changes'])(
+  "a restored table does not let a renewal's acknowledgement overtake the last notice of a session that %s during the snapshot (guarantees 6 and 7)",
+  (activity) => {
+    const fixture = new TableFixture();
+    const holder = fixture.open('holder');
+    holder.acquire('job');
+    fixture.open('thief').acquire('job', 0, { steal: true });
+    const stolenAt = fixture.index;
+    const snapshot = fixture.table.beginSnapshot();
+    fixture.checkedCount = 0;
+    if (activity === 'changes') holder.detach();
+    expect(fixture.table.noticeIndexOf(holder.id)).toBe(stolenAt);
+    expect(restored(chunksOf(snapshot)).noticeIndexOf(holder.id)).toBe(stolenAt);
+  },
+);
