@@ -60,7 +60,6 @@ function firstWaits(waits: ReadonlyMap<number, ReadonlySet<LockRequest>>, keys: 
     if (found.length === WAITS_VISITED) break;
     for (const wait of waits.get(key) ?? []) if (found.push(wait) === WAITS_VISITED) break;
   }
-  // Sort by handle, because a table that was restored from a snapshot has the waits in another order.
   return found.sort((a, b) => a.handle - b.handle);
 }
 

@@ -22,6 +22,8 @@ export class RecordTally {
   readonly #bytes: Float64Array;
   /** The next shard of completion records to count. Undefined once all shards are counted. */
   #nextShard: number | undefined = 0;
+  /** The shards that `#nextShard` refers to. */
+  #shards: ReturnType<Shards['maps']> | undefined;
 
   /** `nameOf` returns the name in a record's key. */
   constructor(groups: NameGroups, completions: Shards, nameOf: (key: string) => string) {
@@ -49,6 +51,13 @@ export class RecordTally {
   step(): void {
     if (this.#nextShard === undefined) return;
     const shards = this.#completions.maps();
+    // Start again if the records have moved to other shards.
+    if (shards !== this.#shards) {
+      this.#shards = shards;
+      this.#nextShard = 0;
+      this.#counts.fill(0);
+      this.#bytes.fill(0);
+    }
     for (const record of shards[this.#nextShard]?.values() ?? []) this.#add(record.key, 1, completionBytes(record));
     this.#nextShard = this.#nextShard + 1 < shards.length ? this.#nextShard + 1 : undefined;
   }

@@ -1,6 +1,8 @@
 const SHARDS = 256;
 /** Up to this many entries are in one Map. More are spread over the shards. */
 const FEW = 4096;
+/** Few entries are copied to a new Map after this many deletions, plus four for each entry. */
+const MIN_DELETIONS = 4096;
 /** 2^32 divided by the golden ratio. The highest bits of a product with it depend on all bits of the other factor. */
 const SPREAD = 0x9e3779b1;
 
@@ -8,12 +10,16 @@ const SPREAD = 0x9e3779b1;
  * A Map for millions of entries. One such Map blocks the thread for 50 ms and more when it grows or compacts its
  * deleted entries, so this class uses many small Maps. Few entries share one Map, because small Maps that are often
  * empty shrink and grow each time.
+ *
+ * A Map in the old generation keeps deleted entries alive until the next full garbage collection (see the SDK's
+ * `ChurnMap`). So few entries regularly move to a new Map, also from the shards.
  */
 export class ShardedMap<Key extends string | number, Value> {
-  /** The single Map. Undefined once the entries are spread over shards, which is never undone. */
+  /** The single Map. Undefined while the entries are spread over shards. */
   #few: Map<Key, Value> | undefined = new Map();
-  readonly #shards: Map<Key, Value>[] = [];
+  #shards: Map<Key, Value>[] = [];
   #size = 0;
+  #deletions = 0;
 
   get size(): number {
     return this.#size;
@@ -35,14 +41,14 @@ export class ShardedMap<Key extends string | number, Value> {
   }
 
   delete(key: Key): boolean {
-    const isDeleted = this.#mapOf(key).delete(key);
-    if (isDeleted) this.#size--;
-    return isDeleted;
+    if (!this.#mapOf(key).delete(key)) return false;
+    if (--this.#size < FEW && ++this.#deletions >= MIN_DELETIONS + 4 * this.#size) this.#gather();
+    return true;
   }
 
   /**
    * Yields the values in no particular order. The map may change meanwhile: entries that are there all the time are
-   * visited. Entries that were added, or even deleted, may be visited.
+   * visited. Entries that were added, or even deleted or replaced, may be visited.
    */
   *values(): Generator<Value, void, void> {
     for (const map of this.maps()) yield* map.values();
@@ -50,7 +56,7 @@ export class ShardedMap<Key extends string | number, Value> {
 
   /**
    * Returns the underlying Maps, for callers that need faster iteration than `values` offers. The Maps may change
-   * during the iteration, as described at `values`.
+   * during the iteration, as described at `values`. The array of shards stays the same while they are in use.
    */
   maps(): readonly ReadonlyMap<Key, Value>[] {
     return this.#few === undefined ? this.#shards : [this.#few];
@@ -61,6 +67,15 @@ export class ShardedMap<Key extends string | number, Value> {
     this.#few = undefined;
     for (let shard = 0; shard < SHARDS; shard++) this.#shards.push(new Map());
     for (const [key, value] of few) this.#mapOf(key).set(key, value);
+  }
+
+  #gather(): void {
+    const few = new Map<Key, Value>();
+    for (const map of this.maps()) for (const [key, value] of map) few.set(key, value);
+    this.#few = few;
+    // Do not clear the old shards either.
+    this.#shards = [];
+    this.#deletions = 0;
   }
 
   #mapOf(key: Key): Map<Key, Value> {
