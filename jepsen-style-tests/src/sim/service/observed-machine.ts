@@ -16,6 +16,8 @@ export interface MachineEvents {
    * is unknown.
    */
   restored(index: number): number | undefined;
+  /** Called if the table has changed just before this block of a snapshot is read. Block 0 is the header. */
+  readChanged?(block: number): void;
 }
 
 /** Wraps the lock table, and reports every entry and snapshot that Raft passes to it. */
@@ -23,9 +25,12 @@ export class ObservedMachine implements StateMachine {
   readonly #inner: StateMachine;
   readonly #table: LockTable;
   readonly #events: MachineEvents;
+  readonly #blockRecords: number | undefined;
   #chain = 0;
 
-  constructor(inner: StateMachine, table: LockTable, events: MachineEvents) {
+  /** A small `blockRecords` makes the snapshot of a small table take as many turns as that of a large one. */
+  constructor(inner: StateMachine, table: LockTable, events: MachineEvents, blockRecords?: number) {
+    this.#blockRecords = blockRecords;
     this.#inner = inner;
     this.#table = table;
     this.#events = events;
@@ -52,8 +57,22 @@ export class ObservedMachine implements StateMachine {
   }
 
   beginSnapshot(): SnapshotReader {
-    this.#events.compare(this.#table.index, this.#table.quickHash());
-    return this.#inner.beginSnapshot();
+    const table = this.#table;
+    let { index } = table;
+    this.#events.compare(index, table.quickHash());
+    const reader =
+      this.#blockRecords === undefined ? this.#inner.beginSnapshot() : table.beginSnapshot(this.#blockRecords);
+    let blocks = 0;
+    return {
+      next: () => {
+        const block = reader.next();
+        if (block !== undefined && table.index !== index) this.#events.readChanged?.(blocks);
+        blocks += 1;
+        index = table.index;
+        return block;
+      },
+      cancel: () => reader.cancel(),
+    };
   }
 
   beginRestore(): SnapshotWriter {

@@ -20,8 +20,9 @@ import {
 import { type Ending, Member, type MemberContext } from '../raft/member.ts';
 import type { Founding } from '../world/founding.ts';
 import { Violation } from '../world/violation.ts';
-import { ObservedMachine } from './observed-machine.ts';
+import { type MachineEvents, ObservedMachine } from './observed-machine.ts';
 import type { ServiceProfile } from './profile.ts';
+import { SMALL_BLOCK_RECORDS, withSlowSnapshots } from './slow-snapshots.ts';
 import { smallRaftBounds } from './small-bounds.ts';
 import type { Truth } from './truth.ts';
 import type { Versions } from './versions.ts';
@@ -59,6 +60,7 @@ export class ServiceNode extends Member {
   readonly #nodeChance: Chance;
   readonly #context: NodeContext;
   readonly #ratePpm: number;
+  readonly #hasSlowSnapshots: boolean;
   #correctionPpm = 0;
   /** The term of each stored entry that ends a session, by index. */
   readonly #storedExpiries = new Map<number, number>();
@@ -74,6 +76,8 @@ export class ServiceNode extends Member {
     this.#context = context;
     this.#clockChance = context.clockChance.split(id);
     this.#nodeChance = nodeChance;
+    // Every node of a run draws the same.
+    this.#hasSlowSnapshots = context.nodeChance.split('slow snapshots').oneIn(3);
     const { driftPpm } = context.profile;
     this.#ratePpm = driftPpm === 0 ? 0 : this.#clockChance.between(-driftPpm, driftPpm);
   }
@@ -137,7 +141,7 @@ export class ServiceNode extends Member {
           error: (text, fields) => this.#onErrorLogged(process, text, fields),
         },
         random: nodeChance.below,
-        storage,
+        storage: this.#hasSlowSnapshots ? withSlowSnapshots(storage, process, nodeChance.split('writes')) : storage,
         newClusterId: () => `cluster-${nodeChance.below(1_000_000_000)}`,
         pid: this.starts,
         // Pretend that the node was upgraded a day ago, so that the cluster raises its feature level as soon as all
@@ -152,8 +156,8 @@ export class ServiceNode extends Member {
           // The lockd version with feature level 1 can only begin its log at index 1.
           firstIndex: this.#level < 2 ? undefined : this.#context.founding.firstIndexOf(this.id),
           minFreeBytes: 1_000,
-          // Simulated time does not pass within one turn, so a time limit cannot split up a snapshot. Write one chunk
-          // per turn, so that the state changes while the snapshot is being taken.
+          // Simulated time does not pass within one turn, so a time limit cannot split up a snapshot. Write one block
+          // per turn instead.
           snapshotSliceBytes: 1,
           snapshotRatio: 1,
           keepLogBytes: 0,
@@ -184,8 +188,8 @@ export class ServiceNode extends Member {
   }
 
   #observe(machine: ConstructorParameters<typeof ObservedMachine>[0], table: LockTable): ObservedMachine {
-    const { checker, truth } = this.#context;
-    return new ObservedMachine(machine, table, {
+    const { checker, truth, counters } = this.#context;
+    const events: MachineEvents = {
       applies: (index, term, entry, chain) =>
         this.guarded(() => {
           this.applied(index, term, entry, chain);
@@ -195,9 +199,17 @@ export class ServiceNode extends Member {
       restored: (index) => {
         const chain = checker.chainAt(index);
         this.restored(index, chain);
+        this.guarded(() => truth.checkRestored(this.id, table));
         return chain;
       },
-    });
+      readChanged: (block) =>
+        counters.add(
+          block <= 1
+            ? 'table changed before the records of its snapshot'
+            : 'table changed amid the records of its snapshot',
+        ),
+    };
+    return new ObservedMachine(machine, table, events, this.#hasSlowSnapshots ? SMALL_BLOCK_RECORDS : undefined);
   }
 
   #onTransition(event: TraceEvent): void {

@@ -123,6 +123,24 @@ export class Truth implements TableSink {
       throw new Violation('equal replicas', `${node} is in another state at index ${index} than others are there`);
   }
 
+  /**
+   * Checks a replica that was just restored. As the leader, it must hold back a session's renewals until the session's
+   * node has applied every grant and steal so far. The state hash does not cover that index.
+   */
+  checkRestored(node: string, table: Pick<LockTable, 'index' | 'noticeIndexOf'>): void {
+    for (const [session, requests] of this.#requests) {
+      const noticeIndex = table.noticeIndexOf(session);
+      if (noticeIndex === undefined) continue;
+      for (const { grantedAt, endedAt, stolen } of requests.values())
+        for (const at of stolen.length > 0 ? [grantedAt, endedAt] : [grantedAt])
+          if (at > noticeIndex && at <= table.index)
+            throw new Violation(
+              'equal replicas',
+              `${node} was restored at index ${table.index}, and has forgotten the notice of session ${session} at index ${at}`,
+            );
+    }
+  }
+
   request(session: number, handle: number): KnownRequest | undefined {
     return this.#requests.get(session)?.get(handle);
   }

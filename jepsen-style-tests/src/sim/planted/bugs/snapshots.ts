@@ -1,5 +1,7 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
+const RESTORATION = 'lockd/dist/lock-table/snapshot/restoration';
+
 /** Bugs in snapshots, and in handling members that restart with lost data. */
 export const SNAPSHOTS_BUGS: readonly PlantedBug[] = [
   {
@@ -82,5 +84,18 @@ export const SNAPSHOTS_BUGS: readonly PlantedBug[] = [
       },
     ],
     shownBy: { world: 'raft', seed: 1 },
+  },
+  {
+    name: 'snapshot-forgets-notice',
+    what: 'a session that changed while the snapshot was written is restored without the index of its last notice',
+    edits: [
+      { module: RESTORATION, find: 'owner.noticeIndex = state.index;', replace: '' },
+      {
+        module: RESTORATION,
+        find: 'this.#state.addSession(session);',
+        replace: 'session.noticeIndex = this.#state.index; this.#state.addSession(session);',
+      },
+    ],
+    shownBy: { world: 'service', seed: 11, promise: 'equal replicas' },
   },
 ];
