@@ -1,10 +1,10 @@
-import type { HolderInfo, NameInfo } from '@lockd/client';
+import { type HolderInfo, type LockClient, LockdError, type NameInfo } from '@lockd/client';
 import { LIMITS, pauseOf, printable, ticksOf, unfinishedTick, withGrace } from '@lockd/client/protocol';
 import { BREAK_MARK, describeBreak, RECOVERED } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { statementOf } from '../client/admin-client.ts';
-import { withClient } from '../client/connection.ts';
+import { failureOf, withClient } from '../client/connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
@@ -44,58 +44,65 @@ export async function release(name: string, settings: Settings): Promise<number>
   };
   const takenText = (from: readonly HolderInfo[]): string =>
     `${from.length === 0 ? 'nobody held the lock' : `taken from ${from.map(holderText).join(', ')}`}; ${printable(name, 'name')} is free in ${minHold / 1000} s`;
-  return await withClient(
-    settings,
-    async (client) => {
-      const info = await client.inspect(name);
-      const { kind, holders, reservationCount = 0 } = info;
-      await noteCopiedName(client, info);
-      const named = settings.sourceOf('holder') === undefined ? undefined : (settings.text('holder') ?? '');
-      const metadata = { ...statementOf(settings), ...BREAK_MARK };
-      if (settings.flag('fail-tick')) {
-        const { tick, from } = await failTick(client, name, { breakMs: minHold, nowMs: realClock.wallMs(), metadata });
-        if (!settings.isJson) print(`${tickText(name, tick)} has failed, and will not be resumed`);
-        const code = conclude(takenText(from), from, minHold, tick);
-        const replaced = describeReplaced(info);
-        if (replaced !== undefined) printError(`lockd: ${replaced}`);
-        printError(
-          'lockd: later ticks run after the break, and one that is already due follows catchUp. A function that ignores its signal goes on until you stop its process',
-        );
-        return code;
-      }
-      if (named !== undefined || (kind === 'semaphore' && holders.length > 0)) {
-        const holder = permitHolder(info, named);
-        if (!(await client.revokePermit(name, holder, { lockDelay: minHold, metadata })))
-          return conclude(`session ${holder.session} no longer holds this permit of ${printable(name, 'name')}`);
-        return conclude(
-          `taken from ${holderText(holder)}; its permit is free in ${minHold / 1000} s`,
-          [holder],
-          minHold,
-        );
-      }
-      if (pauseOf(info, realClock.wallMs()) !== undefined) {
-        await client.resumeSchedule(name, { metadata });
-        noteResumption(info);
-        return conclude(`${printable(name, 'name')} was paused, and is resumed now`);
-      }
-      if (holders.length === 0 && reservationCount > 0) {
-        await client.unreserve(name, { metadata });
-        noteResumption(info);
-        const isRecovered = info.reservations?.some((reservation) => reservation.isRecovered === true) === true;
-        const ended = describeBreak(info) ?? (isRecovered ? `a reservation from ${RECOVERED}` : undefined);
-        const warning = ended === undefined ? '' : `. This ended ${ended}: the former holder may still be working`;
-        return conclude(`${printable(name, 'name')} was reserved, and is free now${warning}`);
-      }
-      if (holders.length === 0) {
-        noteResumption(info);
-        return conclude(`nobody holds ${printable(name, 'name')}`);
-      }
-      const lock = await client.acquire(name, { steal: true, minHold, metadata });
-      await lock.release();
+  const force = async (client: LockClient): Promise<number> => {
+    const info = await client.inspect(name);
+    const { kind, holders, reservationCount = 0 } = info;
+    await noteCopiedName(client, info);
+    const named = settings.sourceOf('holder') === undefined ? undefined : (settings.text('holder') ?? '');
+    const metadata = { ...statementOf(settings), ...BREAK_MARK };
+    if (settings.flag('fail-tick')) {
+      const { tick, from } = await failTick(client, name, { breakMs: minHold, nowMs: realClock.wallMs(), metadata });
+      if (!settings.isJson) print(`${tickText(name, tick)} has failed, and will not be resumed`);
+      const code = conclude(takenText(from), from, minHold, tick);
+      const replaced = describeReplaced(info);
+      if (replaced !== undefined) printError(`lockd: ${replaced}`);
+      printError(
+        'lockd: later ticks run after the break, and one that is already due follows catchUp. A function that ignores its signal goes on until you stop its process',
+      );
+      return code;
+    }
+    if (named !== undefined || (kind === 'semaphore' && holders.length > 0)) {
+      const holder = permitHolder(info, named);
+      if (!(await client.revokePermit(name, holder, { lockDelay: minHold, metadata })))
+        return conclude(`session ${holder.session} no longer holds this permit of ${printable(name, 'name')}`);
+      return conclude(`taken from ${holderText(holder)}; its permit is free in ${minHold / 1000} s`, [holder], minHold);
+    }
+    if (pauseOf(info, realClock.wallMs()) !== undefined) {
+      await client.resumeSchedule(name, { metadata });
       noteResumption(info);
-      return conclude(takenText(holders), holders, minHold);
-    },
-    { isRead: false },
+      return conclude(`${printable(name, 'name')} was paused, and is resumed now`);
+    }
+    if (holders.length === 0 && reservationCount > 0) {
+      await client.unreserve(name, { metadata });
+      noteResumption(info);
+      const isRecovered = info.reservations?.some((reservation) => reservation.isRecovered === true) === true;
+      const ended = describeBreak(info) ?? (isRecovered ? `a reservation from ${RECOVERED}` : undefined);
+      const warning = ended === undefined ? '' : `. This ended ${ended}: the former holder may still be working`;
+      return conclude(`${printable(name, 'name')} was reserved, and is free now${warning}`);
+    }
+    if (holders.length === 0) {
+      noteResumption(info);
+      return conclude(`nobody holds ${printable(name, 'name')}`);
+    }
+    const lock = await client.acquire(name, { steal: true, minHold, metadata });
+    await lock.release();
+    noteResumption(info);
+    return conclude(takenText(holders), holders, minHold);
+  };
+  const forceOrAdvise = (client: LockClient): Promise<number> =>
+    force(client).catch((error: unknown) => {
+      throw withAdvice(error, name);
+    });
+  return await withClient(settings, forceOrAdvise, { isRead: false });
+}
+
+/** A blind repeat of a command that has taken effect would end the next holder's lock, or the break itself. */
+function withAdvice(error: unknown, name: string): unknown {
+  if (!(error instanceof LockdError) || error.outcome !== 'unknown') return error;
+  const { message, exitCode } = failureOf(error) as CommandFailure;
+  return new CommandFailure(
+    `the release of ${printable(name, 'name')} is not confirmed, and may still take effect. Before you repeat this command, check with lockd inspect NAME that the lock has the same holder or reservation: a repeat would also end a newer one, or the break. Cause: ${message}`,
+    exitCode,
   );
 }
 

@@ -1,3 +1,4 @@
+import { LockdError } from '@lockd/client';
 import { expect, test, vi } from 'vitest';
 import { recoveredState } from '../../../src/backup/recovered-state.ts';
 import { release } from '../../../src/cli/commands/release.ts';
@@ -6,8 +7,9 @@ import { explain } from '../../../src/explain/lock-text.ts';
 import { MODE, OP } from '../../../src/lock-table/commands/definitions.ts';
 import { TableFixture } from '../../lock-table/table-fixture.ts';
 
-const client = vi.hoisted(() => ({ inspect: vi.fn<() => unknown>(), unreserve: () => {} }));
-vi.mock('../../../src/cli/client/connection.ts', () => ({
+const client = vi.hoisted(() => ({ inspect: vi.fn<() => unknown>(), unreserve: vi.fn<() => unknown>() }));
+vi.mock('../../../src/cli/client/connection.ts', async (original) => ({
+  ...(await original<object>()),
   withClient: (_: unknown, use: (given: unknown) => unknown) => use(client),
 }));
 
@@ -52,4 +54,26 @@ test('lockd release --force warns that the holder of an HTTP or Redis lock from 
   const { calls } = stdout.mock;
   expect(calls.join()).toMatch(/is free now\. .*keyed lock.*may still be working/);
   stdout.mockRestore();
+});
+
+test.each([
+  ['LOCKD_SESSION_EXPIRED', 'unknown', 1],
+  ['LOCKD_NO_QUORUM', 'unknown', 69],
+] as const)(
+  'after %s with the outcome %s, lockd release --force names what to check',
+  async (code, outcome, exitCode) => {
+    client.inspect.mockReturnValue(recovered().table.inspect('pool'));
+    client.unreserve.mockRejectedValueOnce(new LockdError(code, 'no response', { retryable: true, outcome }));
+    await expect(release('pool', new Settings({ force: true }, {}))).rejects.toMatchObject({
+      message: expect.stringMatching(`may still take effect.*check with lockd inspect NAME.*no response \\(${code}\\)`),
+      exitCode,
+    });
+  },
+);
+
+test('lockd release --force passes on an error that has had no effect', async () => {
+  client.inspect.mockReturnValue(recovered().table.inspect('pool'));
+  const error = new LockdError('LOCKD_NO_QUORUM', 'no leader', { retryable: true, outcome: 'not-applied' });
+  client.unreserve.mockRejectedValueOnce(error);
+  await expect(release('pool', new Settings({ force: true }, {}))).rejects.toBe(error);
 });
