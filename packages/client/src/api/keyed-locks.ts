@@ -135,6 +135,7 @@ export class KeyedLocks {
         (restMs) => [[wireName], key, restMs, leaseMs, wire] as const,
         {
           names: wireName,
+          target: { names: [key], value: wireName },
           waitMs,
           extension,
           signal,
@@ -162,13 +163,10 @@ export class KeyedLocks {
     const wireName = this.#names.wire(name);
     checkKey(key);
     const leaseMs = checkKeyedLease(lease);
-    return await this.#lock(
-      name,
-      key,
-      'keyed-extend',
-      () => [[wireName], key, leaseMs] as const,
-      checkCallOptions(options, true),
-    );
+    return await this.#lock(name, key, 'keyed-extend', () => [[wireName], key, leaseMs] as const, {
+      ...checkCallOptions(options, true),
+      target: { names: [key], value: wireName },
+    });
   }
 
   /**
@@ -192,6 +190,7 @@ export class KeyedLocks {
     const value = await this.#core.calls.call('keyed-release', fields, {
       ...checkCallOptions(options, true),
       lockName: name,
+      target: { names: [key], value: fields[0][0] },
       continueAfterAbort: () => ({
         resolve: (late) => {
           if (isFreed(late)) freed.add(lock);

@@ -3,7 +3,7 @@ import type { CallSpec } from '../calls/call.ts';
 import { CALLS } from '../calls/table.ts';
 import type { ClientCore } from '../core/client-core.ts';
 import { Deferred } from '../errors/deferred.ts';
-import { invalid, LockdError } from '../errors/errors.ts';
+import { invalid } from '../errors/errors.ts';
 import { canonicalName, LIMITS, type NameInfo, originalName, type RedisEntry } from '../protocol/index.ts';
 import type { WarningClock } from '../protocol/warn.ts';
 import { elapsedMs } from '../time/lease-clock.ts';
@@ -29,8 +29,8 @@ interface Result {
 
 /**
  * The client operations behind the Redis adapter. Each method throws or rejects with a `LockdError`. Commands are sent
- * in the order of their calls, and a read observes all earlier commands. Only `releaseInBackground` resends a command
- * with an unknown outcome in a new session.
+ * in the order of their calls, conflicting ones take effect in that order, and a read observes all earlier commands.
+ * Only `releaseInBackground` resends a command with an unknown outcome in a new session.
  *
  * Adapters from earlier SDK versions use this class too, so the meaning of its members must not change.
  */
@@ -121,7 +121,8 @@ export class RedisPort {
       if (token > 0) this.releaseInBackground(names, value, token).catch(() => {});
     };
     const fields = [this.#wire(names), checkValue(value), leaseMs] as const;
-    return this.#core.calls.call('redis-acquire', fields, { onLateResponse }).then(this.#tokenOf);
+    const target = { names: fields[0], value };
+    return this.#core.calls.call('redis-acquire', fields, { target, onLateResponse }).then(this.#tokenOf);
   }
 
   readonly #tokenOf = (result: unknown): number => {
@@ -147,6 +148,7 @@ export class RedisPort {
     const fields = [this.#wire(names), checkValue(value), token, leaseMs] as const;
     const spec: CallSpec = {
       timeoutMs,
+      target: { names: fields[0], value, token },
       onUncertain: (operation) =>
         onUncertain?.(() => operation?.isAnswered === false && !core.sessions.confirmEnd(operation.session)),
     };
@@ -162,8 +164,10 @@ export class RedisPort {
     const { calls } = this.#core;
     const released =
       value === null
-        ? calls.call('redis-delete', [wireNames])
-        : calls.call('redis-release', [wireNames, checkValue(value), token]);
+        ? calls.call('redis-delete', [wireNames], { target: { names: wireNames } })
+        : calls.call('redis-release', [wireNames, checkValue(value), token], {
+            target: { names: wireNames, value, token },
+          });
     return released.then(countOf);
   }
 
@@ -173,13 +177,8 @@ export class RedisPort {
    */
   async releaseInBackground(names: readonly string[], value: string, token: number): Promise<number> {
     const fields = [this.#wire(names), checkValue(value), token] as const;
-    for (;;) {
-      try {
-        return countOf(await this.#core.calls.call('redis-release', fields, { isCleanup: true }));
-      } catch (error) {
-        if (!(error instanceof LockdError && error.code === 'LOCKD_SESSION_EXPIRED')) throw error;
-      }
-    }
+    const target = { names: fields[0], value, token };
+    return countOf(await this.#core.calls.call('redis-release', fields, { target, isCleanup: true }));
   }
 
   /**

@@ -117,7 +117,8 @@ export class Semaphore {
     const { calls, isStrict } = this.#parts.core;
     const names = this.#wireName;
     try {
-      await calls.call('set-limit', [names, limit], { ...checkCallOptions(options, isStrict), names });
+      const target = { names: [names], value: limit };
+      await calls.call('set-limit', [names, limit], { ...checkCallOptions(options, isStrict), names, target });
     } catch (error) {
       // LOCKD_CONFLICT means that the semaphore has no holders or waiters. The next acquire then sets the limit.
       if (!(error instanceof LockdError && error.code === 'LOCKD_CONFLICT')) throw error;

@@ -21,8 +21,8 @@ export interface CallPolicy {
   /** Which earlier unacknowledged releases the call waits for, so that it observes their effect. */
   readonly after: 'nothing' | 'own-names' | 'all-releases';
   /**
-   * Calls with this flag take effect in call order: writes are sent in order, and a read waits for the responses to
-   * earlier writes.
+   * Writes with this flag are sent in call order, and a read with it waits for their responses. `call-order.ts` has the
+   * writes that also wait for each other.
    */
   readonly isOrdered?: true;
   /**
@@ -167,9 +167,9 @@ export const CALLS: Readonly<Record<CallType, CallPolicy>> = {
 
   'set-limit': { ...OPERATION, after: 'own-names', timeout: 'none' },
   'count-down': { ...OPERATION, feature: [2, 'a latch'], repeat: 'always' },
-  unreserve: { ...OPERATION, feature: [2, 'unreserve'], after: 'own-names', repeat: 'always' },
-  // These calls are not retried in a new session, because they are not idempotent: a second reset could remove the
-  // record of a newer job.
+  // These calls are not repeated after an unknown outcome, because they are not idempotent: a second one could remove
+  // a newer reservation, or the record of a newer job.
+  unreserve: { ...OPERATION, feature: [2, 'unreserve'], after: 'own-names', repeat: 'if-not-applied' },
   'reset-completion': { ...OPERATION, feature: [3, 'resetting a completion'] },
   'reset-latch': { ...OPERATION, feature: [3, 'resetting a latch'] },
   'revoke-permit': { ...OPERATION, feature: [3, 'revoking a permit'], after: 'own-names' },

@@ -1,7 +1,7 @@
 import { usableMs } from '../protocol/index.ts';
 import type { Operation } from '../session/operation.ts';
 import type { Instant } from '../time/clock.ts';
-import { elapsedMs } from '../time/lease-clock.ts';
+import { elapsedMs, laterOf } from '../time/lease-clock.ts';
 
 export interface Extension {
   readonly operation: Operation;
@@ -21,15 +21,8 @@ export class GrantDeadline {
   #leaseSince: Instant;
   /** Whether leaders add a grace period to leases; see `usableMs`. */
   #hasGrace: boolean;
-  /** The sequence number of the latest `extend` request that was acknowledged. */
-  #leaseSeq = 0;
   /** Unanswered `extend` requests. The server may already have applied any of them. */
   #extensions: readonly Extension[] = [];
-  /**
-   * `extend` requests that were retried, and acknowledged after a newer one. The server may have applied any of them
-   * last, so each one may determine the lease.
-   */
-  #late: readonly Extension[] = [];
 
   /**
    * `leaseMs` counts from `leaseSince`, and `maxHoldMs` from `maxHoldSince`. Both instants must precede the server's
@@ -71,21 +64,14 @@ export class GrantDeadline {
   }
 
   /**
-   * Records an acknowledged `extend` request. The newest one sets the lease. But a retried request keeps its sequence
-   * number, and the server may have applied it after newer ones, so it still bounds the lease.
+   * Records an acknowledged `extend` request. Overlapping ones have the same length (`LockChanges`), so in any order
+   * the lease lasts that long from the one that was sent last.
    */
   extended(extension: Extension, hasGrace: boolean): void {
-    const { seq, firstSentAt } = extension.operation;
     this.#hasGrace = hasGrace;
     this.#extensions = this.#extensions.filter((other) => other !== extension);
-    if (seq < this.#leaseSeq) {
-      this.#late = [...this.#late, extension];
-      return;
-    }
-    this.#late = [];
-    this.#leaseSeq = seq;
     this.#leaseMs = extension.leaseMs;
-    this.#leaseSince = firstSentAt as Instant;
+    this.#leaseSince = laterOf(extension.operation.firstSentAt as Instant, this.#leaseSince);
   }
 
   notExtended(extension: Extension): void {
@@ -95,7 +81,7 @@ export class GrantDeadline {
   leaseRemainingMs(now: Instant): number {
     if (this.#leaseMs === undefined) return Number.POSITIVE_INFINITY;
     let remaining = usableMs(this.#leaseMs, this.#hasGrace) - elapsedMs(this.#leaseSince, now);
-    for (const { leaseMs, since } of [...this.#extensions, ...this.#late]) {
+    for (const { leaseMs, since } of this.#extensions) {
       remaining = Math.min(remaining, usableMs(leaseMs, this.#hasGrace) - elapsedMs(since, now));
     }
     return remaining;

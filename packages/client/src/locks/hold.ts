@@ -1,6 +1,7 @@
 import { abortedSignals } from '../errors/aborted-signals.ts';
 import { markExpected, rejection } from '../errors/deferred.ts';
 import {
+  expiredError,
   finalError,
   type Interruption,
   type LockdError,
@@ -11,14 +12,15 @@ import {
 } from '../errors/errors.ts';
 import type { EndReason, ForcedBy, GrantDetail, Outcome } from '../protocol/index.ts';
 import type { LeaseRenewer } from '../session/lease-renewer.ts';
-import type { AwaitedOperation } from '../session/operation.ts';
+import type { Operation } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Deadline } from '../time/deadline-heap.ts';
 import { publishHoldEnd, traceHoldStart } from './diagnostics-channels.ts';
 import type { Extension, GrantDeadline } from './grant-deadline.ts';
-import { Discard, HoldOperation, Release, TimedRelease } from './hold-operations.ts';
+import { type ChangeListener, Discard, HoldOperation, Release, TimedRelease } from './hold-operations.ts';
 import { ListenedSignal } from './listened-signal.ts';
+import { LockChanges } from './lock-changes.ts';
 import type { RequestHost } from './request-host.ts';
 import type { RequestSpec } from './request-spec.ts';
 
@@ -57,6 +59,8 @@ export class Hold implements Deadline {
   /** For a re-entrant acquire, the original acquire whose lock it shares. Otherwise this object itself. */
   readonly root: Hold;
   isReleased = false;
+  /** Whether a re-entrant acquire of this lock has ever been requested. Set only on `root`. */
+  isReentered = false;
   /** Whether the application has read `lock.signal`, and so is notified if the lock is lost. */
   isSignalGiven = false;
   /** Whether the SDK is running a callback under this lock, as in `withLock`. */
@@ -79,6 +83,8 @@ export class Hold implements Deadline {
   readonly #deadline: GrantDeadline | undefined;
   /** The re-entrant acquires that share this lock. */
   #sharers: Set<Hold> | undefined;
+  /** The pending extends, upgrades and downgrades of all acquires of this lock. Set only on `root`. */
+  #changes: LockChanges | undefined;
   #lossReason: LossReason | undefined;
   /**
    * Why the lock expired, if known: the message of a node that rejected the credentials, or a pause of this process.
@@ -217,8 +223,13 @@ export class Hold implements Deadline {
     }
     // If a re-entrant acquire has no lease of its own, its `extend` applies to the original acquire's lease.
     const { root } = this;
-    const operation = new HoldOperation(this, {
-      message: (...header) => ['extend', ...header, this.handle, leaseMs],
+    let extension: Extension;
+    return this.#change(leaseMs, {
+      onStart: (operation) => {
+        extension = { operation, leaseMs: operation.target as number, since: this.#now() };
+        root.#deadline?.extending(extension);
+        root.#scheduleDeadline(extension.since);
+      },
       onApplied: () => {
         root.#deadline?.extended(extension, this.session.renewer?.hasGrace === true);
         root.#scheduleDeadline(this.#now());
@@ -227,10 +238,6 @@ export class Hold implements Deadline {
       // it checks the deadline again when it fires.
       onRefused: () => root.#deadline?.notExtended(extension),
     });
-    const extension: Extension = { operation, leaseMs, since: now };
-    root.#deadline?.extending(extension);
-    root.#scheduleDeadline(now);
-    return this.#submit(operation);
   }
 
   upgrade(): Promise<void> {
@@ -241,24 +248,29 @@ export class Hold implements Deadline {
       // Upgrading a shared lock makes all its acquires exclusive, the re-entrant ones too.
       for (const hold of this.isShared ? [this.root, ...(this.root.#sharers ?? [])] : [this]) hold.#isShared = false;
     };
-    return this.#submit(
-      new HoldOperation(this, { message: (...header) => ['upgrade', ...header, this.handle], onApplied }),
-    );
+    return this.#change('upgrade', { onApplied });
   }
 
   downgrade(): Promise<void> {
     const onApplied = (): void => {
       this.root.#isShared = true;
     };
-    return this.#submit(
-      new HoldOperation(this, { message: (...header) => ['downgrade', ...header, this.handle], onApplied }),
-    );
+    return this.#change('downgrade', { onApplied });
   }
 
-  #submit(operation: AwaitedOperation<void>): Promise<void> {
+  #change(target: HoldOperation['target'], listener: ChangeListener): Promise<void> {
+    const { root } = this;
+    root.#changes ??= new LockChanges((operation) =>
+      root.session.isOver ? operation.abandoned(expiredError()) : root.#submit(operation),
+    );
+    const operation = new HoldOperation(this, target, root.#changes, listener);
+    root.#changes.add(operation);
+    return operation.deferred.promise;
+  }
+
+  #submit(operation: Operation): void {
     this.session.submitUrgent(operation);
     this.host.flushSoon();
-    return operation.deferred.promise;
   }
 
   /** Releases the lock. Resolves when that is acknowledged. */
@@ -279,8 +291,11 @@ export class Hold implements Deadline {
     this.#unobserve();
     // Keep the lock's expiry timer until the release is acknowledged, because a re-entrant acquire in flight may still
     // share the lock.
-    this.root.#sharers?.delete(this);
-    return this.#submit(operation);
+    const { root } = this;
+    root.#sharers?.delete(this);
+    if (root.#changes === undefined) this.#submit(operation);
+    else root.#changes.release(operation, !root.isReentered);
+    return operation.deferred.promise;
   }
 
   /** The error for calls that need a lock which its holder has released. */

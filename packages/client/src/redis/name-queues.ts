@@ -2,8 +2,8 @@ import { noQuorumError, overloadedError } from '../errors/errors.ts';
 import type { Port } from './port.ts';
 
 /**
- * Keeps the commands on one key in call order, as a Redis connection does. The lockd client already orders single
- * requests, so only a command with several steps starts a queue: one that reads first, or that also goes to Redis
+ * Keeps the commands on one key in call order, as a Redis connection does. The lockd client already orders
+ * conflicting requests, so only a command with several steps starts a queue: one that reads first, or that also goes to Redis
  * during a migration.
  */
 export class NameQueues {

@@ -128,6 +128,8 @@ describe('repetition', () => {
     ['redis-delete', {}, false, 'repeated'],
     ['redis-delete', {}, true, 'unknown'],
     ['count-down', { timeoutMs: 99 }, true, 'repeated'],
+    ['unreserve', {}, false, 'repeated'],
+    ['redis-release', { isCleanup: true }, true, 'repeated'],
   ] as const)('when the session ends, a %s with %j (sent: %s) is %s', async (type, spec, isSent, expected) => {
     const { call, pass, operations, transmit } = setUp();
     const result = call(type, spec);
@@ -233,6 +235,20 @@ describe('calls that are held back', () => {
     isHeldBack = false;
     flush();
     expect(await pass()).toEqual(['keyed-release 1 0']);
+  });
+
+  test('a new upgrade does not overtake a delayed downgrade that is about to be sent (guarantee 1)', async () => {
+    const { calls, pass } = setUp();
+    const sent: string[] = [];
+    const change = (type: CallType): void =>
+      void calls.onHeldLock(type, async () => void sent.push(type), { names: 'a' });
+    const release = calls.backgroundReleases.add('a');
+    change('downgrade');
+    await pass();
+    calls.backgroundReleases.settled(release);
+    change('upgrade');
+    await pass();
+    expect(sent).toEqual(['downgrade', 'upgrade']);
   });
 
   test('writes that are freed together are sent in call order', async () => {

@@ -614,7 +614,7 @@ describe('a lock with its own lease', () => {
     expect(signal.reason).toMatchObject({ reason: 'lease-expired' });
   });
 
-  test('a retried extend() that the server applies after a later one determines the lease', async () => {
+  test('a later extend() determines the lease, although an earlier one is resent after a reconnect and a refusal', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     cluster.isDeaf = true;
@@ -632,11 +632,13 @@ describe('a lock with its own lease', () => {
     await world.settle();
     const longer = outcome(lock.extend('1m'));
     await world.settle();
-    expect([shorter.state, longer.state]).toEqual(['pending', 'fulfilled']);
-    await world.advance(500);
-    expect(shorter.state).toBe('fulfilled');
-    expect(cluster.sent('extend').map((message) => message[5])).toEqual([2000, 2000, 60_000, 2000]);
+    expect([shorter.state, longer.state]).toEqual(['pending', 'pending']);
     expect(lock.remaining).toBeLessThan(2000);
+    await world.advance(500);
+    expect([shorter.state, longer.state]).toEqual(['fulfilled', 'fulfilled']);
+    expect(cluster.sent('extend').map((message) => message[5])).toEqual([2000, 2000, 2000, 60_000]);
+    await world.advance(30_000);
+    expect(lock.held).toBe(true);
   });
 
   test('extend() rejects with LOCKD_LOST if the lock is stolen before the request arrives', async () => {

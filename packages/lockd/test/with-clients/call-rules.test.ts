@@ -172,7 +172,13 @@ describe('`timeout`', () => {
     await scene.cluster.advance('10s');
     expectStates(unsent, unsentResults, () => 'ok');
     // These calls, and waits, cannot be resent: they may have been applied, or have lost their place in a queue.
-    const uncertain = ['client.resetCompletion', 'client.revokePermit', 'semaphore.setLimit', 'latch.reset'];
+    const uncertain = [
+      'client.unreserve',
+      'client.resetCompletion',
+      'client.revokePermit',
+      'semaphore.setLimit',
+      'latch.reset',
+    ];
     expectStates(sent, sentResults, (row) =>
       row.outage === 'fails at the end of its wait' || uncertain.some((title) => ROWS[title] === row)
         ? 'LOCKD_SESSION_EXPIRED'

@@ -1,0 +1,148 @@
+/**
+ * Makes conflicting calls on one name take effect in call order. The log can have a client's requests in any order, so
+ * two such calls are never in flight together. `LockChanges` does the same for the calls on a held lock.
+ */
+import { ChurnMap } from '../session/churn-map.ts';
+import type { Call } from './call.ts';
+import type { Barrier } from './pending-writes.ts';
+import type { CallType } from './table.ts';
+
+/** What a call changes. */
+export interface Target {
+  /** Only calls that have one of these in common can conflict. They must be distinct. */
+  readonly names: readonly string[];
+  /** The value of a Redis key, the name that a secret key locks, or a semaphore's limit. */
+  readonly value?: string | number;
+  /** The fencing token that restricts a Redis command to one grant. */
+  readonly token?: number | null;
+}
+
+type Conflict = (earlier: Target, later: Target) => boolean;
+
+const always: Conflict = () => true;
+const maySelectSameLock: Conflict = (earlier, later) =>
+  earlier.value === later.value && (earlier.token ?? later.token) === (later.token ?? earlier.token);
+/** A command with a fencing token cannot affect the grant of a pending acquire. */
+const selectsByValue: Conflict = (earlier, later) =>
+  earlier.value === later.value && (earlier.token ?? later.token ?? null) === null;
+
+/**
+ * The earlier calls that a call waits for. If any other pair changes places, each caller still gets a result that
+ * stays true.
+ */
+const CONFLICTS: Readonly<Partial<Record<CallType, readonly (readonly [earlier: CallType, Conflict])[]>>> = {
+  'redis-acquire': [
+    ['redis-delete', always],
+    ['redis-release', selectsByValue],
+    ['redis-extend', selectsByValue],
+  ],
+  'redis-extend': [
+    ['redis-delete', always],
+    ['redis-release', maySelectSameLock],
+    ['redis-extend', maySelectSameLock],
+  ],
+  'redis-release': [['redis-acquire', selectsByValue]],
+  'redis-delete': [['redis-acquire', always]],
+  'keyed-acquire': [['keyed-release', maySelectSameLock]],
+  'keyed-extend': [['keyed-release', maySelectSameLock]],
+  'set-limit': [['set-limit', (earlier, later) => earlier.value !== later.value]],
+};
+
+/** For each name, calls in the order in which they were added. */
+class CallsByName {
+  readonly #calls = new ChurnMap<string, Set<Call>>();
+
+  of(name: string): ReadonlySet<Call> | undefined {
+    return this.#calls.get(name);
+  }
+
+  add(call: Call): void {
+    for (const name of targetOf(call).names) {
+      const calls = this.#calls.get(name);
+      if (calls === undefined) this.#calls.set(name, new Set<Call>().add(call));
+      else calls.add(call);
+    }
+  }
+
+  delete(call: Call): void {
+    for (const name of targetOf(call).names) {
+      const calls = this.#calls.get(name);
+      if (calls?.delete(call) === true && calls.size === 0) this.#calls.delete(name);
+    }
+  }
+}
+
+export class CallOrder {
+  readonly #woken: Set<Call>;
+  /** The calls that may be in flight, for each type that later calls can wait for. */
+  readonly #started = new Map<CallType, CallsByName>(
+    Object.values(CONFLICTS).flatMap((conflicts) =>
+      conflicts.map(([earlier]) => [earlier, new CallsByName()] as const),
+    ),
+  );
+  readonly #waiting = new CallsByName();
+  readonly #barriers = new Map<Call, Barrier<Call>>();
+
+  /** A call that no longer has to wait is added to `woken`. */
+  constructor(woken: Set<Call>) {
+    this.#woken = woken;
+  }
+
+  get hasWaiting(): boolean {
+    return this.#barriers.size > 0;
+  }
+
+  isWaiting(call: Call): boolean {
+    return this.#barriers.has(call);
+  }
+
+  /** Registers a call that has a `target`. Returns a barrier if the call must wait. */
+  add(call: Call): Barrier<Call> | undefined {
+    if (this.#mayStart(call)) {
+      this.#started.get(call.type)?.add(call);
+      return undefined;
+    }
+    const barrier = { isPassed: false, waiters: new Set<Call>() };
+    this.#barriers.set(call, barrier);
+    this.#waiting.add(call);
+    return barrier;
+  }
+
+  /** Called when later calls need not wait for this one any more. */
+  remove(call: Call): void {
+    if (this.#barriers.delete(call)) this.#waiting.delete(call);
+    else this.#started.get(call.type)?.delete(call);
+    if (!this.hasWaiting) return;
+    const names = [...targetOf(call).names];
+    for (let name = names.pop(); name !== undefined; name = names.pop()) {
+      const next = this.#firstWaiting(name);
+      if (next === undefined || !this.#mayStart(next)) continue;
+      (this.#barriers.get(next) as Barrier<Call>).isPassed = true;
+      this.#barriers.delete(next);
+      this.#waiting.delete(next);
+      this.#started.get(next.type)?.add(next);
+      this.#woken.add(next);
+      names.push(...targetOf(next).names);
+    }
+  }
+
+  #firstWaiting(name: string): Call | undefined {
+    return this.#waiting.of(name)?.values().next().value;
+  }
+
+  /** No call overtakes a waiting one on its name, so a healthy cluster applies all of them in call order. */
+  #mayStart(call: Call): boolean {
+    const target = targetOf(call);
+    for (const name of target.names) {
+      if ((this.#firstWaiting(name) ?? call) !== call) return false;
+      for (const [type, conflicts] of CONFLICTS[call.type] ?? [])
+        for (const earlier of this.#started.get(type)?.of(name) ?? [])
+          if (conflicts(targetOf(earlier), target)) return false;
+    }
+    return true;
+  }
+}
+
+function targetOf({ spec }: Call): Target {
+  return spec.target as Target;
+}
