@@ -97,7 +97,7 @@ export class LeaseDriver {
     if (proposals.length > 0) {
       this.#delayedMs.add(clock.nowMs() - firedAtMs);
       // Propose buffered client commands, such as an extend or an attach, before the expiries. They arrived in time, so
-      // the lock table then rejects the expiry.
+      // the lock table then rejects the expiry. If Raft has no room for them, the expiries do not wait.
       route.flushAll();
       const entries = proposals.map((proposal) => encodeCommand(proposal.command));
       if (proposeEncoded(driver, entries).type !== 'accepted') {

@@ -779,6 +779,28 @@ describe('bootstrap and membership', () => {
     expect(foreign).toMatchObject({ accept: false, code: 'another-cluster' });
   });
 
+  test('a node ignores a connected peer that turns out to belong to another cluster (guarantee 1)', async () => {
+    const cluster = new Cluster();
+    const leader = await cluster.startAll();
+    await cluster.clock.advance(500);
+    const { driver, id } = cluster.nodes.find((node) => node !== leader)!;
+    const { term } = driver.status();
+    cluster.network.filter = () => false;
+    const identity = { ...leader.driver.identity()!, clusterId: 'foreign' };
+    const answer = { type: 'join-answer', phase: 'used', verdict: 'undecided', bootstrapHash: undefined } as const;
+    driver.handler.onProbe(leader.id, { ...answer, identity });
+    driver.handler.onMessage({
+      type: 'heartbeat',
+      from: leader.id,
+      to: id,
+      term: term + 1,
+      commitIndex: 0,
+      round: 1,
+    } as Message);
+    await cluster.clock.advance(50);
+    expect(driver.status().term).toBe(term);
+  });
+
   test('a rolled-back data directory is refused even if it has been started several times since the rollback', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();

@@ -183,6 +183,17 @@ describe('before its admission', () => {
     expect(sent).toMatchObject([{ type: 'append-response', success: false, term: term + 1 }]);
   });
 
+  test('an empty directory does not vote under the name of a voter (guarantees 1 and 9)', async () => {
+    const site = new Site();
+    await site.found(IDS);
+    site.end('n1', 'kill');
+    site.end('n2', 'kill');
+    await site.startEmpty('n2');
+    await site.restart('n3');
+    expect(await site.everLeads('n3')).toBe(false);
+    expect(site.node('n2').driver.condition()).toBe('joining');
+  });
+
   test('a leader does not admit a directory before it has applied the registration (guarantees 1 and 2)', async () => {
     const site = new Site();
     await site.found(IDS);

@@ -40,6 +40,18 @@ test('extending a sessionless (HTTP API) lock invalidates a lease expiry that th
   expect(fixture.holders('a')).toEqual([]);
 });
 
+test('an extend of the Redis adapter voids a lease expiry that the leader has already proposed (guarantee 6)', () => {
+  const fixture = new TableFixture();
+  const client = fixture.open('client');
+  operate(client, OP.redisAcquire, ['a'], 'v', 6000);
+  const id = fixture.index;
+  operate(client, OP.redisExtend, ['a'], 'v', 0, 6000);
+  fixture.apply([OP.endGrant, id, 0, fixture.term, 0]);
+  expect(fixture.holders('a')).toHaveLength(1);
+  fixture.apply([OP.endGrant, id, 0, fixture.term, 1]);
+  expect(fixture.holders('a')).toEqual([]);
+});
+
 test('retrying a waiting sessionless (HTTP API) acquire invalidates the timeout of the earlier wait', () => {
   const fixture = new TableFixture();
   acquire(fixture, 'first');
