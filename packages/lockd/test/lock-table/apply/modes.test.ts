@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
 import { OP } from '../../../src/lock-table/commands/definitions.ts';
 import { SHOWN_METADATA_LENGTH } from '../../../src/lock-table/inspection.ts';
+import { TABLE_LIMITS } from '../../../src/lock-table/state/limits.ts';
 import { LockRequest } from '../../../src/lock-table/state/lock-request.ts';
 import { Session } from '../../../src/lock-table/state/session.ts';
 import { Client, TableFixture } from '../table-fixture.ts';
@@ -95,6 +96,22 @@ describe('FIFO order', () => {
     c.release(1);
     expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
+
+  test.each([TABLE_LIMITS.maxWorkPerEntry, 2])(
+    'a waiter that was skipped is served before later waiters once it has reconnected, with a work budget of %i (guarantee 5)',
+    (maxWorkPerEntry) => {
+      const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry });
+      const [a, away, c, d] = [fixture.open('a'), fixture.open('away'), fixture.open('c'), fixture.open('d')];
+      for (const client of [a, away]) for (const name of ['p', 'q', 'r', 'x']) client.acquire(name);
+      for (const client of [c, d]) client.acquire('x');
+      away.detach();
+      fixture.finishWork();
+      a.release(4);
+      away.attach();
+      c.release(1);
+      expect(fixture.holders('x')).toEqual([`${away.id}/4`]);
+    },
+  );
 
   test('a queue with 1,000 disconnected waiters is scanned once, not at every release', () => {
     const { fixture, a, b } = three();
@@ -275,6 +292,15 @@ describe('semaphores', () => {
     const { a, b } = three(1);
     a.acquire('s', 0, two);
     expect(b.acquire('s', 0, { permits: 3 })).toMatchObject({ refused: 'LOCKD_CONFLICT', refusal: { limit: 2 } });
+  });
+
+  test('a permit is granted only within the smallest limit of the holders and the request (guarantee 1)', () => {
+    const { a, b } = three();
+    a.acquire('narrow', 0, { permits: 1 });
+    expect(b.acquire('narrow', 0, { permits: 5 })).toHaveProperty('refused', 'LOCKD_BUSY');
+    a.acquire('wide', 0, { permits: 5 });
+    expect(b.acquire('wide', 0, { permits: 1 })).toHaveProperty('refused', 'LOCKD_BUSY');
+    expect(b.acquire('wide', 0, { permits: 2 })).toHaveProperty('granted');
   });
 
   test('raising a semaphore’s limit grants permits to waiters, and lowering it revokes none (guarantee 1)', () => {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { OP } from '../../../src/lock-table/commands/definitions.ts';
+import { completionKey } from '../../../src/lock-table/state/completions.ts';
 import { TABLE_LIMITS } from '../../../src/lock-table/state/limits.ts';
 import { SILENT_SINK } from '../../../src/lock-table/state/state.ts';
 import { chunksOf, restored, TableFixture } from '../table-fixture.ts';
@@ -50,4 +51,35 @@ test('a lock table that is restored from a snapshot reports the same latest comp
   const shown = fixture.table.inspectJobs('job', 0);
   expect([shown.completionCount, shown.completions?.[0]?.key]).toEqual([5000, 'day 5000']);
   expect(restored(chunksOf(fixture.table.beginSnapshot())).inspectJobs('job', 0)).toEqual(shown);
+});
+
+test('only the holder of its lock can record a once() job (guarantee 3)', () => {
+  const fixture = new TableFixture();
+  const [a, b] = [fixture.open('a'), fixture.open('b')];
+  for (const client of [a, b]) client.acquire('job', 1000, { onceKey: 'today' });
+  expect(b.complete(1, 'today')).toHaveProperty('refused', 'LOCKD_NOT_HELD');
+  a.release(1);
+  expect(a.complete(1, 'today')).toHaveProperty('refused', 'LOCKD_NOT_HELD');
+  expect(fixture.table.isCompleted('job', 'today')).toBe(false);
+});
+
+test('the expiry of an earlier record does not remove a newer one with the same key (guarantee 4)', () => {
+  const fixture = new TableFixture();
+  const a = fixture.open('a');
+  a.acquire('job');
+  a.complete(1, 'today');
+  const first = fixture.index;
+  a.complete(1, 'today');
+  const second = fixture.index;
+  const remains = [first, second].map((generation) => {
+    fixture.apply([OP.endOnce, completionKey('job', 'today'), generation, fixture.term]);
+    return fixture.table.isCompleted('job', 'today');
+  });
+  expect(remains).toEqual([true, false]);
+});
+
+test('a record counts only for its own name and key, although others concatenate to the same string (guarantee 1)', () => {
+  const a = new TableFixture().open('a');
+  a.complete(a.acquire('a').handle, 'bc');
+  expect(a.acquire('ab', 0, { onceKey: 'c' })).toHaveProperty('granted');
 });

@@ -75,3 +75,16 @@ test('a reader’s second shared request for a lock bypasses a waiting writer, b
   a.release(2);
   expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
 });
+
+test('a shared lock cannot be re-entered exclusively (guarantee 1)', () => {
+  const reader = new TableFixture().open('reader');
+  reader.acquire('x', 0, shared);
+  expect(reader.acquire('x', 0, { reenter: [1] })).toHaveProperty('refused', 'LOCKD_CONFLICT');
+});
+
+test('releasing the last re-entry leaves the lock to the outer acquire (guarantee 3)', () => {
+  const { fixture, a, b } = twice();
+  b.acquire('x');
+  a.release(2);
+  expect(fixture.holders('x')).toEqual([`${a.id}/1`]);
+});

@@ -46,3 +46,21 @@ test('maxHold ends a lock whose outer acquire was released while a re-entry stil
   fixture.apply([OP.endMaxHold, a.id, first.handle, fixture.term]);
   expect(fixture.holders('x')).toEqual([]);
 });
+
+test('an acquireAll does not overtake an earlier one, although all its names are free (guarantee 5)', () => {
+  const { fixture, a, b, c } = three();
+  a.acquire('x');
+  b.acquireAll(['x', 'y']);
+  expect(c.acquireAll(['y', 'z'])).toMatchObject({ waiting: 2 });
+  // The cancel makes the table process the queue of `z`, in which c is first.
+  a.cancel(a.acquire('z').handle);
+  expect(fixture.holders('z')).toEqual([]);
+});
+
+test('a caller does not overtake an acquireAll that waits for none of its locks (guarantee 5)', () => {
+  const { a, b, c } = three();
+  a.acquire('x');
+  b.acquireAll(['x', 'y']);
+  const { handle } = c.acquire('z');
+  expect(c.acquire('y', 1000, { holding: [handle] })).toMatchObject({ waiting: 2 });
+});

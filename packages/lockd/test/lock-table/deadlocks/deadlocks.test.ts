@@ -236,3 +236,20 @@ test('an incremental deadlock search tolerates log entries that cancel waits whi
   while (breakUp(fixture));
   expect(fixture.waiters('y').length * fixture.waiters('n999').length).toBe(0);
 });
+
+test('a deadlock is not broken by a grant for which the holders leave no room (guarantee 1)', () => {
+  const { fixture, a, b, c } = three();
+  const writer = fixture.open('writer');
+  const permit = { permits: 2 };
+  for (const client of [a, c]) client.acquire('x', 0, permit);
+  b.acquire('y');
+  writer.acquire('x', 60_000);
+  a.acquire('y', 60_000, holding(1));
+  b.acquire('x', 60_000, { ...permit, ...holding(1) });
+  const waits = [b.id, 2, writer.id, 1, a.id, 2];
+  fixture.apply([OP.breakDeadlock, fixture.term, waits]);
+  expect(fixture.holders('x')).toEqual([`${a.id}/1`, `${c.id}/1`]);
+  c.release(1);
+  fixture.apply([OP.breakDeadlock, fixture.term, waits]);
+  expect(fixture.holders('x')).toEqual([`${a.id}/1`, `${b.id}/2`]);
+});

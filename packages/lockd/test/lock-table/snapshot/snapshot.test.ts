@@ -177,7 +177,8 @@ describe('snapshots', () => {
           expect(everyField(copy), 'after the rest of the log').toEqual(everyField(original, at));
         },
       ),
-      { numRuns: sampleSize(50) },
+      // Shrinking would take minutes, and the failure names the field.
+      { numRuns: sampleSize(50), endOnFailure: true },
     );
   });
 
@@ -242,6 +243,19 @@ describe('snapshots', () => {
       expect(table.describe()).not.toEqual(before.describe());
     },
   );
+
+  test('a snapshot keeps the nonces and keys that are evicted while it is being read (guarantee 4)', () => {
+    const commands = [0, 1, 2, 3].flatMap((round): Command[] => [
+      [OP.open, `nonce ${round}`, 15_000, 3 * round, 0, []],
+      [OP.close, 3 * round + 1, 1, 1, 0],
+      [OP.keyedRelease, `key ${round}`, 1],
+    ]);
+    const log = commands.map((command) => ({ command, term: 1 }));
+    const before = tableAt(LATEST_LEVEL, SMALL);
+    applyTo(before, log, 1, 6);
+    const chunks = snapshotDuring(tableAt(LATEST_LEVEL, SMALL), log, 6, 6, 1);
+    expect(restored(chunks, SMALL).describe()).toEqual(before.describe());
+  });
 
   const opened: Command[] = [
     [OP.open, 'a', 15_000, 0, 0, []],
@@ -404,3 +418,11 @@ test.each(['is idle', 'changes'])(
     expect(restored(chunksOf(snapshot)).noticeIndexOf(holder.id)).toBe(stolenAt);
   },
 );
+
+test('a restored queue is in the order of the acquires, not of their sessions (guarantee 5)', () => {
+  const fixture = new TableFixture();
+  const [holder, older, newer] = [fixture.open('holder'), fixture.open('older'), fixture.open('newer')];
+  for (const client of [holder, newer, older]) client.acquire('x');
+  const waiters = restored(chunksOf(fixture.table.beginSnapshot())).inspect('x')?.waiters;
+  expect(waiters?.map(({ session }) => session)).toEqual([newer.id, older.id]);
+});
