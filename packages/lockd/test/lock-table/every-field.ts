@@ -1,4 +1,5 @@
 import { Session as Inspector, type Runtime } from 'node:inspector';
+import { inspect } from 'node:util';
 import { MODE } from '../../src/lock-table/commands/definitions.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { AnswerWindow } from '../../src/lock-table/state/answers.ts';
@@ -35,7 +36,8 @@ const UNORDERED = new Set(
 export function everyField(table: LockTable, noticeFloor = 0): string[] {
   const records = new Set<object>([table]);
   const text = (value: unknown, isUnordered = false): string => {
-    if (typeof value !== 'object' || value === null) return String(value ?? '');
+    if (value === undefined || value === null) return '';
+    if (typeof value !== 'object') return inspect(value);
     if (value === NOBODY) return 'nobody';
     if (value instanceof ShardedMap) return text(new Map(value.maps().flatMap((map) => [...map])), true);
     if (value instanceof HandleTable) return text(value.values(), true);
@@ -96,7 +98,7 @@ function labelOf(object: object): string | undefined {
   if (object instanceof Session) return `session(${object.id})`;
   if (object instanceof NameRecord) return `name(${object.name})`;
   if (object instanceof LockRequest) return `request(${object.name} ${object.order})`;
-  if ('keepMs' in object && 'key' in object) return `completion(${object.key})`;
+  if ('keepMs' in object && 'key' in object) return `completion(${String(object.key)})`;
   return object instanceof LockTable || object instanceof TableState ? object.constructor.name : undefined;
 }
 

@@ -167,7 +167,7 @@ describe('snapshots', () => {
           const fields = everyField(original, at);
           expect(everyField(copy), 'at the index of the snapshot').toEqual(fields);
           const records = original.describe().map((line): unknown[] => JSON.parse(line));
-          const reordered = original.derive(() => (cut % 2 === 0 ? records : records.reverse()));
+          const reordered = original.derive(() => (cut % 2 === 0 ? records : records.toReversed()));
           expect(everyField(reordered), 'with the records in another order').toEqual(fields);
 
           const [originalEvents, copyEvents] = [recordingSink(), recordingSink()];
