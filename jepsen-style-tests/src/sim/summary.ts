@@ -49,6 +49,7 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'session resumed on another node',
     'grant sent again after a reconnect',
     'snapshot installed',
+    'table changed amid the records of its snapshot',
     'uncommitted suffix truncated',
     'unsynced entries lost with the power',
     'torn tail trimmed',

@@ -51,6 +51,18 @@ describe('reads', () => {
     expect(sent).toEqual([{ type: 'read-answer', id: 1, index: 7 }]);
   });
 
+  test('a leader answers a read only after a later heartbeat round is confirmed (guarantee 1)', () => {
+    const reads = readsOf({ driver: { requestRead: () => ({ type: 'round', round: 2 as ReadRound }) } });
+    reads.onStatus({ role: 'leader', term: 1, leader: 'n2' } as RaftStatus);
+    const answer = vi.fn<() => void>();
+    reads.add({ answer, fail: () => {} });
+    reads.send();
+    reads.onReadsConfirmed(1 as ReadRound);
+    expect(answer).not.toHaveBeenCalled();
+    reads.onReadsConfirmed(2 as ReadRound);
+    expect(answer).toHaveBeenCalledOnce();
+  });
+
   test('a follower answers a read only after it has applied the leader’s read index (guarantee 1)', () => {
     const sent: AppPayload[] = [];
     const table = { index: 5 };
