@@ -33,6 +33,26 @@ test.each([
   expect(full).not.toContain(path);
 });
 
+const argument = repository.get('docs/internals/safety.md') ?? '';
+
+test('the safety argument has a section for each guarantee', () => {
+  const sections = argument.split('\n');
+  expect(guarantees.filter(({ number, heading }) => !sections.includes(`## ${number}. ${heading}`))).toEqual([]);
+});
+
+test('each assumption of the safety argument names existing code, and a test that every commit runs', () => {
+  const pathOf = (name: string): string => (repository.has(name) ? name : `packages/${name}`);
+  const has = (name: string, text: string): boolean => repository.get(pathOf(name))?.includes(text) === true;
+  const isTrue = (row: string): boolean => {
+    const cells = / \| `(.+?)` in `(.+?)` \| "(.+)" in `(.+?)` \|$/.exec(row);
+    const [, code = '', source = '', title = '', check = ''] = cells ?? [];
+    return has(source, code) && has(check, title) && !full.includes(pathOf(check));
+  };
+  const rows = argument.split('\n').filter((line) => /^\| (?!Assumption \||---)/.test(line));
+  expect(rows.length).toBeGreaterThan(guarantees.length);
+  expect(rows.filter((row) => !isTrue(row))).toEqual([]);
+});
+
 test('the list `full` names only files that exist', () => {
   expect(full.filter((path) => !repository.has(path))).toEqual([]);
 });
