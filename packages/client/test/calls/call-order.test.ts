@@ -13,8 +13,10 @@ type Fault = (cluster: ScriptedCluster, connection: ScriptedConnection, message:
 const FAULTS = {
   'refused without a leader': (cluster, connection, message) =>
     cluster.refuse(connection, message, 'LOCKD_NO_QUORUM', true),
-  'refused with an unknown outcome': (_cluster, connection, [, session, seq]) =>
-    connection.push(['error', session, seq, 'LOCKD_OVERLOADED', 'full', 'unknown', true, null]),
+  'refused with an unknown outcome': (_cluster, connection, message) => {
+    const [, session, seq] = message as readonly [string, number, number];
+    connection.push(['error', session, seq, 'LOCKD_OVERLOADED', 'full', 'unknown', true, null]);
+  },
   'lost on its way to the leader': () => {},
   'lost, and resent on another connection': (cluster) =>
     void cluster.world.clock.after(200, () => cluster.breakConnections()),
