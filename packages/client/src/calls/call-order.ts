@@ -3,7 +3,6 @@
  * two such calls are never in flight together. `LockChanges` does the same for the calls on a held lock.
  */
 import { ChurnMap } from '../session/churn-map.ts';
-import type { Call } from './call.ts';
 import type { Barrier } from './pending-writes.ts';
 import type { CallType } from './table.ts';
 
@@ -15,6 +14,11 @@ export interface Target {
   readonly value?: string | number;
   /** The fencing token that restricts a Redis command to one grant. */
   readonly token?: number | null;
+}
+
+interface OrderedCall {
+  readonly type: CallType;
+  readonly spec: { readonly target?: Target };
 }
 
 type Conflict = (earlier: Target, later: Target) => boolean;
@@ -49,7 +53,7 @@ const CONFLICTS: Readonly<Partial<Record<CallType, readonly (readonly [earlier: 
 };
 
 /** For each name, calls in the order in which they were added. */
-class CallsByName {
+class CallsByName<Call extends OrderedCall> {
   readonly #calls = new ChurnMap<string, Set<Call>>();
 
   of(name: string): ReadonlySet<Call> | undefined {
@@ -72,15 +76,15 @@ class CallsByName {
   }
 }
 
-export class CallOrder {
+export class CallOrder<Call extends OrderedCall> {
   readonly #woken: Set<Call>;
   /** The calls that may be in flight, for each type that later calls can wait for. */
-  readonly #started = new Map<CallType, CallsByName>(
+  readonly #started = new Map<CallType, CallsByName<Call>>(
     Object.values(CONFLICTS).flatMap((conflicts) =>
-      conflicts.map(([earlier]) => [earlier, new CallsByName()] as const),
+      conflicts.map(([earlier]) => [earlier, new CallsByName<Call>()] as const),
     ),
   );
-  readonly #waiting = new CallsByName();
+  readonly #waiting = new CallsByName<Call>();
   readonly #barriers = new Map<Call, Barrier<Call>>();
 
   /** A call that no longer has to wait is added to `woken`. */
@@ -143,6 +147,6 @@ export class CallOrder {
   }
 }
 
-function targetOf({ spec }: Call): Target {
+function targetOf({ spec }: OrderedCall): Target {
   return spec.target as Target;
 }

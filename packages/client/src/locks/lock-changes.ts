@@ -1,14 +1,27 @@
 import type { LockdError } from '../errors/errors.ts';
 import type { Operation } from '../session/operation.ts';
-import type { HoldOperation, Release } from './hold-operations.ts';
+
+/** An operation on one acquire of the lock, which `hold` identifies. */
+interface OnHold extends Operation {
+  readonly hold: object;
+}
+
+export interface Change extends OnHold {
+  /** The length of the new lease in milliseconds, or the change of the mode. Fixed once the change has started. */
+  target: number | 'upgrade' | 'downgrade';
+  /** Called before the change is submitted to the session. */
+  starting(): void;
+  /** Rejects a change that has not started if its lock is lost, and then returns true. */
+  failIfLost(): boolean;
+}
 
 /** The changes of one property of a lock. */
 interface Lane {
   /** The number of changes that are submitted to the session, and have no final response. */
   sentCount: number;
   /** What all of those changes set the property to. */
-  target: HoldOperation['target'] | undefined;
-  readonly waiting: HoldOperation[];
+  target: Change['target'] | undefined;
+  readonly waiting: Change[];
 }
 
 /**
@@ -20,13 +33,13 @@ export class LockChanges {
   readonly #lease: Lane = { sentCount: 0, target: undefined, waiting: [] };
   readonly #mode: Lane = { sentCount: 0, target: undefined, waiting: [] };
   /** The releases whose handle a waiting change still needs. */
-  readonly #releases: Release[] = [];
+  readonly #releases: OnHold[] = [];
 
   constructor(send: (operation: Operation) => void) {
     this.#send = send;
   }
 
-  add(change: HoldOperation): void {
+  add(change: Change): void {
     const lane = this.#laneOf(change);
     const conflicts = lane.waiting.length > 0 || (lane.sentCount > 0 && lane.target !== change.target);
     if (conflicts) lane.waiting.push(change);
@@ -37,7 +50,7 @@ export class LockChanges {
    * Sends a release after the waiting changes of its handle. Their order no longer matters if the release ends the
    * lock, so nothing waits then.
    */
-  release(release: Release, endsLock: boolean): void {
+  release(release: OnHold, endsLock: boolean): void {
     if (endsLock)
       for (const lane of [this.#lease, this.#mode])
         for (const change of lane.waiting.splice(0)) this.#start(lane, change);
@@ -46,7 +59,7 @@ export class LockChanges {
   }
 
   /** Called when a change has its final response. */
-  answered(change: HoldOperation): void {
+  answered(change: Change): void {
     const lane = this.#laneOf(change);
     if (--lane.sentCount > 0) return;
     // The check can run abort listeners, whose calls must find the waiting changes in place.
@@ -68,11 +81,11 @@ export class LockChanges {
     for (const operation of unsent) operation.abandoned(error);
   }
 
-  #laneOf({ target }: HoldOperation): Lane {
+  #laneOf({ target }: Change): Lane {
     return typeof target === 'number' ? this.#lease : this.#mode;
   }
 
-  #start(lane: Lane, change: HoldOperation): void {
+  #start(lane: Lane, change: Change): void {
     lane.sentCount++;
     lane.target = change.target;
     change.starting();
@@ -81,7 +94,7 @@ export class LockChanges {
 
   #sendReleases(): void {
     for (const release of this.#releases.splice(0)) {
-      const needsHandle = ({ hold }: HoldOperation): boolean => hold === release.hold;
+      const needsHandle = ({ hold }: Change): boolean => hold === release.hold;
       if (this.#lease.waiting.some(needsHandle) || this.#mode.waiting.some(needsHandle)) this.#releases.push(release);
       else this.#send(release);
     }
