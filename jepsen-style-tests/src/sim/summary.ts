@@ -75,6 +75,7 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'judged: expiry upper bound',
     'judged: stolen and told',
     'judged: true outcomes',
+    'judged: order of calls',
     'mixed: deadlock broken',
   ],
   embedded: [

@@ -13,7 +13,10 @@ export const LONG_STALLS = {
   leader: 'disk of the leader stalled beyond the TTL',
 } as const;
 
-/** The name of the fault that a wait triggers. A run that has it also has the workload of short-calls.ts. */
+/**
+ * The name of the fault that a wait triggers. A run that has it also has the workloads of short-calls.ts and
+ * overlapping-calls.ts.
+ */
 export const WAITER_RESET = 'waiter reset around its deadline';
 
 /**

@@ -26,7 +26,8 @@ import { KeyedClaims } from './mixed/keyed-claims.ts';
 import { LatchBook } from './mixed/latch-book.ts';
 import { CLOCKS_CORRECTED, LEADER_LIMITED, SERVICE_FAULTS, ServiceNemesis } from './nemesis.ts';
 import type { OutcomeCheck } from './outcome-check.ts';
-import { CORRECTION_PPM, drawServiceProfile, SERVICE_NOISE, type ServiceProfile } from './profile.ts';
+import { OverlappingCalls } from './overlapping-calls.ts';
+import { CORRECTION_PPM, drawServiceProfile, SERVICE_NOISE, type ServiceProfile, WAITER_RESET } from './profile.ts';
 import { RawClient } from './raw-client.ts';
 import { relaxed } from './relaxed.ts';
 import { type NodeContext, ServiceNode } from './service-node.ts';
@@ -87,6 +88,7 @@ class ServiceSimulation implements Run {
   readonly #crowd: CrowdClient;
   readonly #atFollowers: FollowerClients;
   readonly #bound: readonly BoundClient[];
+  readonly #overlapping: readonly OverlappingCalls[];
   readonly #nemesis: ServiceNemesis;
   /**
    * Whether shrinking has left the run's length and clients intact. Only then is a minimum number of operations
@@ -178,6 +180,10 @@ class ServiceSimulation implements Run {
     this.#crowd = new CrowdClient('m1', { ...lone, nodes: all, truth: this.#truth });
     this.#atFollowers = new FollowerClients('f1', { ...lone, nodes: all, truth: this.#truth });
     this.#bound = ['b1', 'b2'].map((host) => new BoundClient(host, { ...lone, endpoints }));
+    const { electionTimeoutMs } = profile;
+    this.#overlapping = (profile.faults.has(WAITER_RESET) ? endpoints : []).map(
+      (endpoint, position) => new OverlappingCalls(`o${position + 1}`, { ...lone, endpoint, electionTimeoutMs }),
+    );
     this.#nemesis = new ServiceNemesis(
       { world, trace, counters, checker, internet, profile },
       this.#nodes,
@@ -195,7 +201,7 @@ class ServiceSimulation implements Run {
     this.#founding.disturb(this.#nodes);
     for (const client of this.#clients) this.#world.in(this.#chance.below(1_000_000), () => client.start());
     this.#world.in(1_500_000, () => this.#raw.start());
-    for (const client of this.#bound) this.#world.in(1_000_000, () => client.start());
+    for (const client of [...this.#bound, ...this.#overlapping]) this.#world.in(1_000_000, () => client.start());
     this.#nemesis.start();
     this.#versions.start(this.#nodes);
     await this.#world.run(lastsUs);
@@ -268,7 +274,7 @@ class ServiceSimulation implements Run {
     this.#raw.finish();
     this.#crowd.finish();
     this.#atFollowers.finish();
-    for (const client of this.#bound) client.finish();
+    for (const client of [...this.#bound, ...this.#overlapping]) client.finish();
     const boundMs = serveMs + LONGEST_WAIT_MS + 2 * ttlMs;
     const areDone = (): boolean => left.every((client) => client.isDone);
     await this.#world.run(this.#world.nowUs + boundMs * 1000, areDone);

@@ -1,7 +1,7 @@
 /**
  * Operations of the Redis adapter. Its locks are keyed locks identified by their Redis value. Two acquisitions may use
- * the same value, so retries cannot be recognized by it. These are therefore session operations, which are ordered and
- * applied at most once. The locks outlive that session.
+ * the same value, so retries cannot be recognized by it. These are therefore session operations, which are applied at
+ * most once. The locks outlive that session.
  */
 import type { RedisEntry } from '@lockd/client/protocol';
 import { COMMAND, type CommandOf, MODE } from '../commands/definitions.ts';
