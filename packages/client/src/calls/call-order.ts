@@ -21,14 +21,23 @@ interface OrderedCall {
   readonly spec: { readonly target?: Target };
 }
 
-type Conflict = (earlier: Target, later: Target) => boolean;
+/** The started calls of one type on one name. Grouping them by value keeps a check from visiting all of them. */
+type ByValue = Map<Target['value'], Set<OrderedCall>>;
+type Conflict = (earlier: ByValue, later: Target) => boolean;
+
+function withSameValue(conflicts: (earlier: Target, later: Target) => boolean): Conflict {
+  return (earlier, later) => {
+    for (const call of earlier.get(later.value) ?? []) if (conflicts(targetOf(call), later)) return true;
+    return false;
+  };
+}
 
 const always: Conflict = () => true;
-const maySelectSameLock: Conflict = (earlier, later) =>
-  earlier.value === later.value && (earlier.token ?? later.token) === (later.token ?? earlier.token);
+const maySelectSameLock = withSameValue(
+  (earlier, later) => (earlier.token ?? later.token) === (later.token ?? earlier.token),
+);
 /** A command with a fencing token cannot affect the grant of a pending acquire. */
-const selectsByValue: Conflict = (earlier, later) =>
-  earlier.value === later.value && (earlier.token ?? later.token ?? null) === null;
+const selectsByValue = withSameValue((earlier, later) => (earlier.token ?? later.token ?? null) === null);
 
 /**
  * The earlier calls that a call waits for. If any other pair changes places, each caller still gets a result that
@@ -49,7 +58,7 @@ const CONFLICTS: Readonly<Partial<Record<CallType, readonly (readonly [earlier: 
   'redis-delete': [['redis-acquire', always]],
   'keyed-acquire': [['keyed-release', maySelectSameLock]],
   'keyed-extend': [['keyed-release', maySelectSameLock]],
-  'set-limit': [['set-limit', (earlier, later) => earlier.value !== later.value]],
+  'set-limit': [['set-limit', (earlier, later) => !earlier.has(later.value)]],
 };
 
 /** For each name, calls in the order in which they were added. */
@@ -76,12 +85,39 @@ class CallsByName<Call extends OrderedCall> {
   }
 }
 
+class StartedCalls {
+  readonly #calls = new ChurnMap<string, ByValue>();
+
+  of(name: string): ByValue | undefined {
+    return this.#calls.get(name);
+  }
+
+  add(call: OrderedCall): void {
+    const { names, value } = targetOf(call);
+    for (const name of names) {
+      const byValue: ByValue = this.#calls.get(name) ?? new Map();
+      if (byValue.size === 0) this.#calls.set(name, byValue);
+      byValue.set(value, (byValue.get(value) ?? new Set<OrderedCall>()).add(call));
+    }
+  }
+
+  delete(call: OrderedCall): void {
+    const { names, value } = targetOf(call);
+    for (const name of names) {
+      const byValue = this.#calls.get(name);
+      const calls = byValue?.get(value);
+      if (calls?.delete(call) === true && calls.size === 0) byValue?.delete(value);
+      if (byValue?.size === 0) this.#calls.delete(name);
+    }
+  }
+}
+
 export class CallOrder<Call extends OrderedCall> {
   readonly #woken: Set<Call>;
   /** The calls that may be in flight, for each type that later calls can wait for. */
-  readonly #started = new Map<CallType, CallsByName<Call>>(
+  readonly #started = new Map<CallType, StartedCalls>(
     Object.values(CONFLICTS).flatMap((conflicts) =>
-      conflicts.map(([earlier]) => [earlier, new CallsByName<Call>()] as const),
+      conflicts.map(([earlier]) => [earlier, new StartedCalls()] as const),
     ),
   );
   readonly #waiting = new CallsByName<Call>();
@@ -134,14 +170,25 @@ export class CallOrder<Call extends OrderedCall> {
     return this.#waiting.of(name)?.values().next().value;
   }
 
-  /** No call overtakes a waiting one on its name, so a healthy cluster applies all of them in call order. */
+  /** A holder's extend passes waiting acquires, which cannot affect it, because its lease may end before their wait. */
+  #isNext(call: Call, name: string): boolean {
+    const isOfHolder = call.type === 'redis-extend' && targetOf(call).token !== null;
+    for (const waiting of this.#waiting.of(name) ?? []) {
+      if (waiting === call) break;
+      if (!isOfHolder || waiting.type !== 'redis-acquire') return false;
+    }
+    return true;
+  }
+
+  /** No other call overtakes a waiting one on its name, so a healthy cluster applies all of them in call order. */
   #mayStart(call: Call): boolean {
     const target = targetOf(call);
     for (const name of target.names) {
-      if ((this.#firstWaiting(name) ?? call) !== call) return false;
-      for (const [type, conflicts] of CONFLICTS[call.type] ?? [])
-        for (const earlier of this.#started.get(type)?.of(name) ?? [])
-          if (conflicts(targetOf(earlier), target)) return false;
+      if (!this.#isNext(call, name)) return false;
+      for (const [type, conflicts] of CONFLICTS[call.type] ?? []) {
+        const earlier = this.#started.get(type)?.of(name);
+        if (earlier !== undefined && conflicts(earlier, target)) return false;
+      }
     }
     return true;
   }

@@ -351,3 +351,43 @@ test('a countDown() whose response and session are lost counts its key again aft
   await world.settle();
   expect(await now(latch.countDown('second'))).toBe(0);
 });
+
+test('a release that overtakes its own extend leaves the lock to a re-entry', async () => {
+  const { world, client, now, disturbed, holder } = await open();
+  const lock = await now(client.acquire('a', { lease: '10m' }));
+  const inner = await now(client.acquire('a', { reentrant: lock }));
+  await disturbed(SLOW, () => lock.extend('10m'));
+  await now(lock.release());
+  await world.advance(RECOVERY_MS);
+  expect(inner.held).toBe(true);
+  await now(inner.release());
+  expect(holder()).toBeUndefined();
+});
+
+test('a setLimit() that waits for an earlier one ends with the session', async () => {
+  const { world, cluster, client, now } = await open();
+  const semaphore = client.semaphore('a', { limit: 3 });
+  await now(semaphore.acquire());
+  cluster.intercept = () => true;
+  const calls = [outcome(semaphore.setLimit(5)), outcome(semaphore.setLimit(9))];
+  await world.advance(20_000);
+  expect(calls.map(({ error }) => error)).toMatchObject([
+    { code: 'LOCKD_SESSION_EXPIRED', outcome: 'unknown' },
+    { code: 'LOCKD_SESSION_EXPIRED', outcome: 'not-applied' },
+  ]);
+});
+
+test("a holder's extend does not wait behind another caller's SET", async () => {
+  const { world, cluster, client, redis, set, byValue, now } = await open();
+  // This lock keeps the lost session from being closed at once.
+  await now(client.acquire('b', { lockDelay: '1s' }));
+  await now(redis.set('a', 'mine', 'PX', 20_000, 'NX'));
+  cluster.intercept = (_, [type]) => type === 'redis-release';
+  outcome(byValue(DELETE, 'other'));
+  await world.settle();
+  world.clock.freeze(16_000);
+  await world.advance(1);
+  const calls = [outcome(set('other')), outcome(byValue(EXTEND))];
+  await world.advance(1000);
+  expect(calls).toMatchObject([{ state: 'pending' }, { value: 1 }]);
+});
