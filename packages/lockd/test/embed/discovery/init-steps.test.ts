@@ -178,11 +178,12 @@ describe('values that depend on all instances', () => {
 describe('changes during the pause', () => {
   test("lockd init --replaces stops a voter that returns while it waits for old locks to expire, and recovers from that voter's newer log", async () => {
     const world = new World(survivor('a'));
-    const returned = survivor('b', { index: 201, leaderlessMs: 59_000 });
-    const { lines } = await duringPause(world, REPLACE, () => world.add(returned), 61_000);
+    const returned = survivor('b', { index: 201 });
+    const { lines } = await duringPause(world, REPLACE, () => world.add(returned), 120_000);
     expect(quarantines(world)).toEqual(['a', 'b']);
-    expect(world.bootstrap).toMatchObject({ client: clientOf('b'), atMs: 61_000, args: { above: 201 } });
-    expect(lines).toEqual([...new Set(lines)]);
+    expect(world.bootstrap).toMatchObject({ client: clientOf('b'), atMs: 120_000, args: { above: 201 } });
+    const others = lines.filter((line) => !line.startsWith('Waiting'));
+    expect([lines.length - others.length, others]).toEqual([2, [...new Set(others)]]);
   });
 
   test('lockd init --replaces waits longer for old locks to expire if a voter returns with a longer session TTL in its log', async () => {
@@ -306,10 +307,10 @@ describe('a log that vanishes during lockd init --replaces', () => {
   test('fails the command if it has appeared in the pause, and vanishes in the extended one', async () => {
     const world = new World(survivor('a'));
     world.summaries.set(clientOf('b'), { pauseMs: 70_000 });
-    const returned = survivor('b', { index: 201, leaderlessMs: 60_000 });
+    const returned = survivor('b', { index: 201 });
     const run = await duringPause(world, REPLACE, () => world.add(returned), 61_000);
     world.remove('b');
-    await world.pass(9000);
+    await world.pass(69_000);
     expect([run.outcome, world.bootstrap]).toMatchObject(refusal('unreachable'));
   });
 
