@@ -1,5 +1,4 @@
 import { type AdminAnswer, printable, printableJson, withoutSecrets } from '@lockd/client/protocol';
-import { refused } from '../../cluster/admin-operation.ts';
 import { clientUrl, clientUrlProblem, hostPortProblem } from '../../config/addresses.ts';
 import { pause, realClock } from '../../support/clock.ts';
 import { askCluster } from '../client/admin-client.ts';
@@ -132,7 +131,7 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
     if (typeof member?.peer === 'string' && (advertised ?? member.peer) === member.peer)
       await askCluster(settings, 'member-add', { name, peer: member.peer, client: member.client });
     const message = `${name} was not replaced: the node with the old data directory still runs${place}, and has its vote back. To replace it, ${remedy}`;
-    return conclude(settings, refused('old-directory', message, { name }), '');
+    return conclude(settings, { ok: false, reason: 'old-directory', message, name }, '');
   }
   const finding = isOld
     ? `${name}${place} has a data directory that was a member before`
