@@ -172,14 +172,20 @@ export class Operator {
    * Whether a member that cannot know better is linked to the retired machine, and the cluster can do without that name.
    * A member with a leader of another name knows the registered directory.
    */
-  #isInTheWay({ name, host, instanceId, isUp }: Machine): boolean {
+  #isInTheWay(retired: Machine): boolean {
     const { site } = this.#context;
-    const isLinked = site.members.some(({ service }) => {
-      const link = service?.peers().find((peer) => peer.name === name && peer.isConnected);
-      if (service === undefined || link?.client !== clientUrlOf(host)) return false;
-      const { driver } = service;
+    const { name, instanceId } = retired;
+    const isMisled = site.members.some((member) => {
+      const driver = member.service?.driver;
+      // An empty node lists no peers, so both ends are asked.
+      if (driver === undefined || !(listsLink(member, retired) || listsLink(retired, member))) return false;
       return (driver.status().leader ?? name) === name || (driver.instanceOf(name) ?? instanceId) === instanceId;
     });
-    return isUp && isLinked && site.hasQuorumWithout(site.members.filter((member) => member.name === name));
+    return retired.isUp && isMisled && site.hasQuorumWithout(site.members.filter((member) => member.name === name));
   }
+}
+
+function listsLink({ service }: Machine, { name, host }: Machine): boolean {
+  const peers = service?.peers() ?? [];
+  return peers.some((peer) => peer.name === name && peer.isConnected && peer.client === clientUrlOf(host));
 }
