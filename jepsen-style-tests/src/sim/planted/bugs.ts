@@ -3,6 +3,7 @@ import { AUTOPILOT_BUGS } from './bugs/autopilot.ts';
 import { DISCOVERY_BUGS } from './bugs/discovery.ts';
 import { DISKS_BUGS } from './bugs/disks.ts';
 import { ELECTIONS_BUGS } from './bugs/elections.ts';
+import { IDENTITY_BUGS } from './bugs/identity.ts';
 import { KUBERNETES_BUGS } from './bugs/kubernetes.ts';
 import { LEASES_BUGS } from './bugs/leases.ts';
 import { LEVELS_BUGS } from './bugs/levels.ts';
@@ -25,6 +26,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...READS_BUGS,
   ...DISKS_BUGS,
   ...SNAPSHOTS_BUGS,
+  ...IDENTITY_BUGS,
   ...LOCK_TABLE_BUGS,
   ...LEASES_BUGS,
   ...SDK_BUGS,

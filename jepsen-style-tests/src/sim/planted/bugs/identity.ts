@@ -1,0 +1,57 @@
+import type { Edit } from '../edit.ts';
+import type { PlantedBug } from '../planted-bug.ts';
+
+const KEEPS_LINK: Edit = {
+  module: 'lockd/dist/peers/peer-links',
+  find: 'this.#dependencies?.isReplaced?.(name, hello.identity.instanceId) === true',
+  replace: 'false',
+};
+
+/** Bugs that confuse two data directories of one name. Only lives have both at once, in a quiet cluster. */
+export const IDENTITY_BUGS: readonly PlantedBug[] = [
+  {
+    name: 'newcomer-without-admission',
+    what: 'a new data directory votes and campaigns with a log in which its name means its predecessor',
+    edits: [
+      {
+        module: 'raft/dist/node/lifecycle',
+        find: 'const { admission } = decision;',
+        replace: 'const admission = undefined;',
+      },
+    ],
+    shownBy: { world: 'lives', seed: 93, promise: 'one log' },
+  },
+  {
+    name: 'admission-not-stored',
+    what: 'a new data directory forgets its admission when it restarts',
+    edits: [
+      {
+        module: 'raft/dist/log/log-records',
+        find: 'admission === undefined ? fields : [...fields, admission]',
+        replace: 'fields',
+      },
+    ],
+    shownBy: { world: 'lives', seed: 147, promise: 'one log' },
+  },
+  {
+    name: 'predecessor-counts',
+    what: 'a leader keeps the link, and counts the acknowledgements, of a data directory that was replaced',
+    edits: [
+      // Otherwise the link closes within half a second, which hides the bug.
+      KEEPS_LINK,
+      { module: 'raft/dist/members/members', find: 'return !this.isReplaced(from);', replace: 'return true;' },
+      {
+        module: 'raft/dist/core/raft-node',
+        find: 'if (isResponse(message) && state.isReplaced(message.from))',
+        replace: "if (message.type === 'vote-response' && state.isReplaced(message.from))",
+      },
+    ],
+    shownBy: { world: 'lives', seed: 50, promise: 'true quorums' },
+  },
+  {
+    name: 'predecessor-keeps-its-link',
+    what: 'a member that has missed a replacement stays linked to the old machine, and never to the new one',
+    edits: [KEEPS_LINK],
+    shownBy: { world: 'lives', seed: 46, promise: 'procedures finish' },
+  },
+];
