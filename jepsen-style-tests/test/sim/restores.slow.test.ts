@@ -17,6 +17,12 @@ test('simulated restores from backup never lower a fencing token or give a lock 
   expect(await restores(9)).toEqual(result);
 }, 240_000);
 
+test('a simulated operator who chooses among several survivors passes over a longer log, and loses no committed entry', async () => {
+  const result = await restores(11);
+  expect(result.failure).toBeUndefined();
+  expect(result.counts['longer log passed over']).toBeGreaterThanOrEqual(1);
+}, 240_000);
+
 test.for(firstUnlessFull([2, 8, 10]))(
   'simulated operator mistakes during disaster recovery cause split brain only in documented cases, and the documented remedies leave one cluster (seed %d)',
   { timeout: 240_000 },

@@ -50,17 +50,21 @@ export class RestoreFaults {
     else this.#injectClient(drawn.fault, chance, lastsUs);
   }
 
+  /** Cuts a node off from the other nodes. These `clients` then reach only that node. */
+  isolate({ id }: Machine, lastsUs: number, clients: readonly string[] = []): void {
+    this.#cuts.between(
+      [id, ...clients],
+      this.#hosts.filter((other) => other !== id),
+      'both',
+      lastsUs,
+    );
+  }
+
   #injectNode(fault: string, chance: Chance, lastsUs: number): void {
     const leader = this.#machines.find(({ isLeader }) => isLeader);
     const machine = leader !== undefined && chance.oneIn(2) ? leader : chance.pick(this.#machines);
     if (fault === 'node paused') machine.stall(lastsUs);
-    else if (fault === 'node isolated')
-      this.#cuts.between(
-        [machine.id],
-        this.#hosts.filter((id) => id !== machine.id),
-        'both',
-        lastsUs,
-      );
+    else if (fault === 'node isolated') this.isolate(machine, lastsUs);
     else {
       machine.end(fault === 'node without power');
       this.#injector.later(lastsUs, () => machine.start());

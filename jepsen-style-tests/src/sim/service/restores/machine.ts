@@ -16,6 +16,7 @@ import type { Trace } from '../../world/trace.ts';
 import { ObservedMachine } from '../observed-machine.ts';
 import type { ServiceProfile } from '../profile.ts';
 import type { Truth } from '../truth.ts';
+import type { CommitBook } from './commit-book.ts';
 
 /** What the machines of one simulation share. */
 export interface MachineContext {
@@ -28,6 +29,7 @@ export interface MachineContext {
   readonly wallMs: () => number;
   /** Returns the checker of the cluster whose log has this index. */
   readonly truth: (index: number) => Truth;
+  readonly commits?: () => CommitBook;
 }
 
 /** A running node, with the objects that are needed to take a backup from it. */
@@ -142,7 +144,7 @@ export class Machine {
   }
 
   async #open(process: SimulatedProcess): Promise<void> {
-    const { world, internet, profile, wallMs, truth } = this.#context;
+    const { world, internet, profile, wallMs, truth, commits } = this.#context;
     const party: Party = { host: this.id, process, usesPromises: false };
     const storage = new LogStore(diskOf(process, this.#disk.mount(), world), process.clock, {
       newInstanceId: () => `${this.id}-${this.#chance.below(1_000_000_000)}`,
@@ -174,7 +176,11 @@ export class Machine {
         tuning: { firstIndex: () => firstIndexAt(wallMs()), raft: { maxAppendBytes: profile.maxAppendBytes } },
         observe: (machine, table) =>
           new ObservedMachine(machine, table, {
-            applies: (index, term, entry) => this.#guarded(process, () => truth(index).applies(index, term, entry)),
+            applies: (index, term, entry) =>
+              this.#guarded(process, () => {
+                commits?.().applied(index, term, () => this.#running?.service.driver.status().term ?? term);
+                truth(index).applies(index, term, entry);
+              }),
             compare: (index, stateHash) =>
               this.#guarded(process, () => truth(index).compare(this.id, index, stateHash)),
             restored: () => undefined,

@@ -25,6 +25,7 @@ import {
 import type { Trace } from '../../world/trace.ts';
 import { Violation } from '../../world/violation.ts';
 import type { Truth } from '../truth.ts';
+import type { SurvivingLog } from './commit-book.ts';
 import type { Machine, RunningNode } from './machine.ts';
 
 /** The simulated operator abandons a step, such as a backup request, that takes longer than this. */
@@ -37,6 +38,19 @@ const CLOCK_MARGIN_MS = 1_000;
 const HOUR_MS = 3_600_000;
 
 type Answer = Awaited<NonNullable<ReturnType<BackupService['request']>>>;
+
+/** A stopped machine whose disk is usable. */
+export interface Survivor {
+  /** What the product reads from the disk. */
+  readonly source: RecoverySource;
+  /** The entries on the disk, which only the checks use. */
+  readonly log: SurvivingLog;
+}
+
+/** The rule of `docs/operate/backup.md#choose-among-directories`. The best survivor comes first. */
+export function byLastEntry({ source: one }: Survivor, { source: other }: Survivor): number {
+  return other.term - one.term || other.index - one.index;
+}
 
 /** Does what `lockd backup`, `lockd recover --successor` and `lockd member promote` do, with the same code. */
 export class Operator {
@@ -101,6 +115,22 @@ export class Operator {
     });
     const source = await this.#done(left);
     return source?.family === undefined ? undefined : source;
+  }
+
+  /** Reads the usable disks of these stopped machines. */
+  async readSurvivors(machines: readonly Machine[]): Promise<Survivor[]> {
+    const survivors: Survivor[] = [];
+    for (const machine of machines) {
+      const source = await this.readMachine(machine);
+      if (source === undefined) continue;
+      const disk = diskOf(this.#process, machine.disk.mount(), this.#world);
+      const storage = new LogStore(disk, this.#process.clock, { newInstanceId: () => `reader-of-${machine.id}` });
+      const log = await this.#done(storage.recover());
+      if (log === undefined || 'damage' in log) throw new Violation('recovery', `${machine.id} is readable only once`);
+      this.#log('verifies', `${machine.id}: last entry: term ${source.term}, index ${source.index}`, source.term);
+      survivors.push({ source, log: { ...log, machine: machine.id } });
+    }
+    return survivors;
   }
 
   /**

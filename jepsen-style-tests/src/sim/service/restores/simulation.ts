@@ -19,17 +19,20 @@ import { CLUSTER_RESTORED } from '../named-runs.ts';
 import { drawServiceProfile, SERVICE_NOISE, type ServiceProfile } from '../profile.ts';
 import { SimClient } from '../sim-client.ts';
 import { Truth } from '../truth.ts';
+import { CommitBook } from './commit-book.ts';
 import { RESTORE_FAULTS, RestoreFaults } from './faults.ts';
 import { JobBook } from './job-book.ts';
 import { JobClient } from './job-client.ts';
 import { Machine, wallClockOf } from './machine.ts';
-import { Operator, truthOf } from './operator.ts';
+import { byLastEntry, Operator, truthOf } from './operator.ts';
 import { TokenJudge } from './token-judge.ts';
 
 /** Every client must get a lock again within this time after the last fault. */
 const SERVED_WITHIN_US = 60 * SECOND_US;
 /** A time far beyond the end of any run, used when no time limit for faults is given. */
 const NEVER_US = 3_600 * SECOND_US;
+/** Long enough for the other nodes to elect a leader, and to commit a few entries. */
+const ISOLATION_US = 3 * SECOND_US;
 /**
  * The workloads to run. They leave no long-lived state, which would be lost if it were newer than the backup. Every
  * client runs the first workload and a few of the others.
@@ -46,16 +49,21 @@ const LANES: readonly WorkloadName[] = [
 ];
 
 /**
- * Runs a cluster that is destroyed with all its machines and recovered from a backup or one machine's disk, up to three
- * times. Clients are not restarted: they must switch by themselves.
+ * Runs a cluster that is destroyed with all its machines and recovered from a backup or a machine's disk, up to three
+ * times. Clients are not restarted: they must switch by themselves. In every third seed, several disks survive.
  */
 export function simulateRestores(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
-  const { seed, limits = {}, nodes = 3 } = request;
+  // Two survivors of three would be a quorum, and repair each other's logs.
+  const { seed, limits = {}, nodes = hasSeveralSurvivors(seed) ? 5 : 3 } = request;
   const drawn = drawServiceProfile(seed, [], nodes);
   const usual = { ...drawn, spares: 0, isMixed: false, isUpgrade: false, smallBounds: [] };
   const profile = limited(usual, SERVICE_NOISE, request);
   const restless = activeNoise(profile, SERVICE_NOISE);
   return runOnce(request, print, { ...profile, restless }, (parts) => new Restores(seed, parts, profile, limits));
+}
+
+function hasSeveralSurvivors(seed: number): boolean {
+  return seed % 3 === 2;
 }
 
 /** The data that survives a destroyed cluster: a backup, or the disk of one node. */
@@ -83,12 +91,16 @@ class Restores implements Run {
   readonly #operator: Operator;
   readonly #injector: FaultInjector;
   readonly #faults: RestoreFaults;
+  readonly #hasSeveralSurvivors: boolean;
+  /** What the cluster that runs now has committed. */
+  #commits = new CommitBook();
 
   constructor(seed: number, { world, trace, counters }: RunParts, profile: ServiceProfile, limits: Limits) {
     this.#world = world;
     this.#trace = trace;
     this.#counters = counters;
     this.#chance = Chance.of(seed, 'restores');
+    this.#hasSeveralSurvivors = hasSeveralSurvivors(seed);
     this.#tokens = new TokenJudge(world);
     const internet = new Internet(world, this.#chance.split('internet'), profile.streams, counters);
     this.#internet = internet;
@@ -101,7 +113,8 @@ class Restores implements Run {
     this.#truths.push(this.#newTruth());
     const members = Array.from({ length: profile.nodes }, (_, position): NodeId => nodeId(`n${position + 1}`));
     const wallMs = wallClockOf(world);
-    const machines = { world, trace, internet, profile, members, wallMs, truth: () => this.#truth };
+    const checks = { truth: () => this.#truth, commits: () => this.#commits };
+    const machines = { world, trace, internet, profile, members, wallMs, ...checks };
     this.#machines = members.map((id) => new Machine(id, machines, this.#chance.split('machines')));
     const endpoints = members.map(clientUrlOf);
     const latches = new LatchBook();
@@ -167,7 +180,7 @@ class Restores implements Run {
       // Sometimes skip the backup, so that two successive clusters are restored from the same one.
       if (!this.#operator.hasBackup || this.#chance.oneIn(2)) await this.#backUp();
       await this.#pass(0, 6);
-      await this.#restore(await this.#destroy());
+      await this.#restore(await (this.#hasSeveralSurvivors ? this.#loseQuorum() : this.#destroy()));
       await this.#pass(4, 12);
     }
   }
@@ -232,6 +245,54 @@ class Restores implements Run {
       this.#counters.add('cluster restored from a survivor');
       return { source, knownIndex: appliedIndex };
     }
+    return this.#fromBackup();
+  }
+
+  /**
+   * Destroys a quorum, mostly just after a change of the leader, while the old leader still has entries that were never
+   * committed. The other nodes run a little longer. Resolves to the disk that the operator chooses.
+   */
+  async #loseQuorum(): Promise<RecoveredState> {
+    const chance = this.#chance;
+    const deposed = chance.oneIn(4) ? undefined : await this.#deposeLeader();
+    const machines = chance.sample(this.#machines, this.#machines.length);
+    machines.sort((one, other) => Number(other === deposed) - Number(one === deposed));
+    const minority = Math.floor(machines.length / 2);
+    for (const machine of machines.slice(minority)) machine.takeOut(chance.oneIn(2));
+    this.#internet.mendAll();
+    await this.#pass(0, 4);
+    for (const machine of machines.slice(0, minority)) machine.takeOut(chance.oneIn(2));
+    // A disk can outlive its machine.
+    const disks = Math.max(2, minority + chance.pick([0, 0, 1]));
+    const survivors = await this.#operator.readSurvivors(machines.slice(0, disks));
+    const [chosen] = survivors.toSorted(byLastEntry);
+    if (chosen === undefined) return this.#fromBackup();
+    const { source, log } = chosen;
+    this.#commits.checkChoice(
+      log,
+      survivors.map((survivor) => survivor.log),
+    );
+    this.#counters.add(`cluster restored from ${survivors.length > 1 ? 'one of several survivors' : 'a survivor'}`);
+    if (survivors.some((other) => other.source.index > source.index)) this.#counters.add('longer log passed over');
+    return { source, knownIndex: this.#commits.committedIn(log) };
+  }
+
+  /** Isolates the leader until its successor has committed a few entries. Resolves to undefined if there is none. */
+  async #deposeLeader(): Promise<Machine | undefined> {
+    const world = this.#world;
+    const leader = this.#machines.find(({ isLeader }) => isLeader);
+    if (leader === undefined) return undefined;
+    // Without clients, the successor's log stays shorter than the old leader's.
+    const clients = [...this.#clients, ...this.#jobClients].map(({ host }) => host);
+    this.#faults.isolate(leader, ISOLATION_US, this.#chance.oneIn(3) ? [] : clients);
+    const untilUs = world.nowUs + ISOLATION_US;
+    await world.run(untilUs, () => this.#machines.some((machine) => machine !== leader && machine.isLeader));
+    const index = this.#truth.index + this.#chance.pick([0, 0, 2, 20]);
+    await world.run(untilUs, () => this.#truth.index >= index);
+    return leader;
+  }
+
+  async #fromBackup(): Promise<RecoveredState> {
     const backup = await this.#operator.readBackup();
     this.#counters.add('cluster restored from a backup');
     return { source: backup, knownIndex: backup.index };
@@ -242,6 +303,7 @@ class Restores implements Run {
       this.#tokens.clusterBegan();
       this.#jobs.restored(knownIndex);
       this.#truths.push(this.#newTruth(cluster));
+      this.#commits = new CommitBook();
       // Add a fresh client, which gets locks from the recovered cluster at once because it has no session in the lost
       // one.
       const client = this.#newJobClient(`j${this.#jobClients.length + 1}`);
