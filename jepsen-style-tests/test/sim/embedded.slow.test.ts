@@ -25,6 +25,20 @@ test.for([...pairs(SCENARIOS, BEGINNINGS), ...pairs(LISTED_SCENARIOS, LISTED_BEG
   },
 );
 
+test.for([
+  [2, 'upgrade rolled back'],
+  [3, 'rollback refused'],
+] as const)(
+  'simulated embedded instances raise their level only with finish-upgrade, and keep their locks (seed %d: %s)',
+  { timeout: 240_000 },
+  async ([seed, situation]) => {
+    const faults = ['upgrade from an earlier level', 'one of three down for a while'];
+    const result = await simulateEmbedded({ seed, faults });
+    expect(result.failure?.message).toBeUndefined();
+    expect(result.counts).toMatchObject({ 'finish-upgrade refused': 1, [situation]: 1 });
+  },
+);
+
 test('simulated embedded instances complete their first deploy although DNS lookups often fail', async () => {
   // With this seed, a quarter of the DNS answers are errors or empty.
   const result = await simulateEmbedded({ seed: 548 });

@@ -38,6 +38,8 @@ export interface PodSetup {
   /** The `failureDomain` option of `embed()`. */
   readonly domain?: string | undefined;
   readonly minVoters?: 3 | undefined;
+  /** The highest cluster level that the instance's version supports. Default: the latest. */
+  readonly level?: number | undefined;
   /** Needs `peers`. */
   readonly autoInit?: boolean | undefined;
   /** The error of the node's wall clock. Default: 0. */

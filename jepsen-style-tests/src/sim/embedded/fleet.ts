@@ -70,6 +70,8 @@ export class Fleet {
   reusesAddresses = true;
   /** The option of new instances. */
   minVoters: PodSetup['minVoters'];
+  /** The version of new instances. */
+  level: PodSetup['level'];
   #freeHosts: string[] = [];
   #started = 0;
 
@@ -144,7 +146,7 @@ export class Fleet {
     this.#freeHosts = this.#freeHosts.filter((free) => free !== host);
     const volume = setup.volume ?? new Volume(this.context, chance.split('volume'));
     const domain = setup.domain ?? (this.domains.length === 0 ? undefined : chance.pick(this.domains));
-    return this.launch({ ...setup, host, volume, domain, minVoters: this.minVoters }, chance);
+    return this.launch({ level: this.level, ...setup, host, volume, domain, minVoters: this.minVoters }, chance);
   }
 
   launch(setup: PodSetup, chance: Chance): Pod {

@@ -1,4 +1,12 @@
-import { type Configuration, decodeConfiguration, ENTRY_KIND, type NodeId, votersOf } from '@lockd/raft';
+import {
+  type Configuration,
+  decodeConfiguration,
+  ENTRY_KIND,
+  membersOf,
+  NO_MEMBERS,
+  type NodeId,
+  votersOf,
+} from '@lockd/raft';
 import type { World } from '@lockd/raft/testing';
 import type { MemberRecord } from 'lockd/service';
 import { fingerprint } from '../raft/list-machine.ts';
@@ -18,6 +26,8 @@ export interface Cluster {
   readonly source: { readonly cluster: Cluster; readonly index: number } | undefined;
   /** The highest index that a node has applied. */
   lastIndex: number;
+  /** The level of the last format entry. Undefined if the log has none. */
+  level?: number | undefined;
   /** The newest committed configuration, and its index. */
   configuration: Voters;
   configurationIndex: number;
@@ -68,6 +78,7 @@ export class Judge {
   /** The state that `lockd init --from` is restoring. */
   backup: Cluster['source'];
   onFounded: ((record: MemberRecord) => void) | undefined;
+  onLevelRaised: ((members: readonly NodeId[]) => void) | undefined;
   #isForked = false;
   /** Fingerprints of the entries that were applied while a member may vote twice, by index and term. */
   #forkEntries: Map<string, number> | undefined;
@@ -129,7 +140,7 @@ export class Judge {
         const cluster = this.clusterOf(clusterId) as Cluster;
         this.#expectSame(this.#terms, index, term);
         if (this.#isForked) this.#appliedInFork(`${index} ${term}`, fingerprint(entry));
-        if (index > cluster.lastIndex) this.#committed(cluster, index);
+        if (index > cluster.lastIndex) this.#committed(cluster, index, entry);
         if (entry[0] === ENTRY_KIND.configuration)
           this.#configured(cluster, index, decodeConfiguration(entry.subarray(1)) as Configuration);
       },
@@ -197,11 +208,14 @@ export class Judge {
     this.#forkEntries?.set(position, entry);
   }
 
-  #committed(cluster: Cluster, index: number): void {
+  #committed(cluster: Cluster, index: number, entry: Uint8Array): void {
     cluster.lastIndex = index;
     cluster.ledUs = this.#world.nowUs;
     if (cluster.replaced !== undefined && cluster.replaced.confirmedUs === undefined)
       this.fail('two clusters', `${cluster.record.id} commits entry ${index} after it was replaced`);
+    if (entry[0] !== ENTRY_KIND.format) return;
+    cluster.level = entry[1];
+    this.onLevelRaised?.(membersOf({ ...NO_MEMBERS, ...cluster.configuration }));
   }
 
   #configured(cluster: Cluster, index: number, configuration: Configuration): void {

@@ -1,8 +1,10 @@
+import { type AdminAnswer, REPLY, TYPE } from '@lockd/client/protocol';
 import { SimulatedProcess } from '@lockd/raft/testing';
 import { InitError, type InitRequest, type InitResult, initCluster } from 'lockd/service';
 import type { Backup } from 'lockd/simulator';
+import { RawLink } from '../service/raw-link.ts';
 import { Violation } from '../world/violation.ts';
-import { dialerOf, POD_TTL_MS } from './context.ts';
+import { dialerOf, POD_TTL_MS, PORT } from './context.ts';
 import type { Fleet } from './fleet.ts';
 import type { Pod } from './pod.ts';
 import type { Volume } from './volume.ts';
@@ -13,6 +15,8 @@ import type { Volume } from './volume.ts';
  */
 export const SHORT_PAUSE_MS: number = POD_TTL_MS + 1000;
 const MAX_ATTEMPTS = 12;
+/** The CLI's timeout for an admin request. */
+const ANSWER_MS = 20_000;
 
 /** One run of `lockd init`. */
 export interface InitRun {
@@ -22,7 +26,7 @@ export interface InitRun {
   interrupt(): void;
 }
 
-/** A simulated operator who runs `lockd init`. */
+/** A simulated operator who runs `lockd init` and `lockd finish-upgrade`. */
 export class Operator {
   readonly #fleet: Fleet;
   #runs = 0;
@@ -122,6 +126,31 @@ export class Operator {
       return true;
     }
     return false;
+  }
+
+  /** Sends `finish-upgrade` to a random instance, and then runs `meanwhile`. Resolves to undefined without an answer. */
+  async finishUpgrade(meanwhile?: () => Promise<void>): Promise<AdminAnswer | undefined> {
+    const fleet = this.#fleet;
+    const { world, trace, internet } = fleet.context;
+    const host = `op${++this.#runs}`;
+    const process = new SimulatedProcess(host, world, { originMs: 0, ratePpm: 0 });
+    const pod = fleet.chance.pick(fleet.pods);
+    let answer: AdminAnswer | undefined;
+    let isSent = false;
+    const node = `${pod.host}:${PORT}`;
+    const link: RawLink = new RawLink(world, internet, process, { host, node }, (message) => {
+      if (message[TYPE] === 'result') answer = message[REPLY.result.value] as AdminAnswer;
+      if (message[TYPE] !== 'welcome') return;
+      link.send(['admin', 1, 'finish-upgrade', {}]);
+      isSent = true;
+    });
+    await world.run(world.nowUs + 1000 * ANSWER_MS, () => isSent || link.isClosed);
+    await meanwhile?.();
+    await fleet.within(ANSWER_MS, () => answer !== undefined || link.isClosed || !pod.isAlive);
+    trace.event(world.nowUs, host, 'has run lockd finish-upgrade', () => `at ${pod.host}: ${JSON.stringify(answer)}`);
+    process.die();
+    internet.ended(process, 'closed');
+    return answer;
   }
 
   /** Waits until the last command has ended. */

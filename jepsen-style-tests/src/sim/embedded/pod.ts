@@ -1,5 +1,5 @@
 import { type Chance, SimulatedProcess } from '@lockd/raft/testing';
-import type { Controller } from 'lockd/service';
+import { type Controller, LATEST_LEVEL } from 'lockd/service';
 import type { HostedInstance } from 'lockd/simulator';
 import { Application } from './application.ts';
 import { clientUrlAt, type PodSetup, type Surroundings } from './context.ts';
@@ -18,6 +18,8 @@ export class Pod {
   readonly url: string;
   readonly volume: Volume;
   readonly domain: string | undefined;
+  /** The highest cluster level that the instance supports. */
+  readonly level: number;
   /** The running processes. */
   applications: readonly Application[] = [];
   thread: (InstanceThread & { readonly owner: Application }) | undefined;
@@ -39,6 +41,7 @@ export class Pod {
     this.url = clientUrlAt(setup.host);
     this.volume = setup.volume;
     this.domain = setup.domain;
+    this.level = setup.level ?? LATEST_LEVEL;
     this.#setup = setup;
     this.#context = context;
     this.#chance = chance;

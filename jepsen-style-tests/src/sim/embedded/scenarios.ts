@@ -12,6 +12,7 @@ import { RESTART_SCENARIOS } from './restarts.ts';
 import { ROLLOUT_SCENARIOS } from './rollouts.ts';
 import { SLOWNESS_SCENARIOS } from './slowness.ts';
 import { TICK_SCENARIOS } from './ticks.ts';
+import { UPGRADE_BEGINNINGS } from './upgrades.ts';
 import type { Volume } from './volume.ts';
 
 /** The ways in which a run bootstraps its initial cluster of three instances. */
@@ -299,6 +300,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
 
 export const EMBEDDED_FAULTS: readonly string[] = Object.keys({
   ...BEGINNINGS,
+  ...UPGRADE_BEGINNINGS,
   ...SCENARIOS,
   ...LARGE_FLEET_SCENARIOS,
   ...LISTED_BEGINNINGS,

@@ -5,21 +5,23 @@ import { Fleet, type Scenario } from './fleet.ts';
 import { LARGE_FLEET_SCENARIOS } from './large-fleets.ts';
 import { LISTED_BEGINNINGS, LISTED_SCENARIOS, ListedFleet } from './listed.ts';
 import { BEGINNINGS, SCENARIOS } from './scenarios.ts';
+import { UPGRADE_BEGINNINGS } from './upgrades.ts';
 
 /**
  * Simulates applications that call `embed()`: bootstraps a cluster, then runs two random scenarios on it. Every fifth
- * seed has machines with `autoInit`.
+ * seed has machines with `autoInit`, and every tenth begins with an upgrade.
  */
 export function simulateEmbedded(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
   const { seed, faults = [] } = request;
   const isListed =
     faults.length === 0 ? seed % 5 === 0 : faults.some((name) => name in LISTED_BEGINNINGS || name in LISTED_SCENARIOS);
+  const isUpgrade = faults.length === 0 ? seed % 10 === 3 : faults.some((name) => name in UPGRADE_BEGINNINGS);
   const isLarge = faults.some((name) => name in LARGE_FLEET_SCENARIOS);
   const scenarios = isLarge ? { ...SCENARIOS, ...LARGE_FLEET_SCENARIOS } : SCENARIOS;
   return runOnce(request, print, { nodes: 3, clients: 1, restless: [] }, (parts) =>
     isListed
       ? runOf(request, new ListedFleet(seed, parts), LISTED_BEGINNINGS, LISTED_SCENARIOS, 2)
-      : runOf(request, new Fleet(seed, parts), BEGINNINGS, scenarios, 2),
+      : runOf(request, new Fleet(seed, parts), isUpgrade ? UPGRADE_BEGINNINGS : BEGINNINGS, scenarios, 2),
   );
 }
 
@@ -49,7 +51,7 @@ export function runOf<Subject extends Fleet>(
       const [name, begin] = chance.pick(choices(beginnings));
       announce(name);
       await begin(fleet);
-      fleet.witness.start();
+      if (!fleet.witness.hasStarted) fleet.witness.start();
       await fleet.heal();
       workloads.begin();
       let left = choices(scenarios);
