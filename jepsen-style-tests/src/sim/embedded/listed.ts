@@ -1,5 +1,4 @@
 /** Machines with `autoInit`, which lose their disks and create their cluster without an operator. */
-import { SimulatedProcess } from '@lockd/raft/testing';
 import { InitError, type MemberRecord } from 'lockd/service';
 import type { RunParts } from '../world/run.ts';
 import { expectThat } from '../world/violation.ts';
@@ -7,6 +6,7 @@ import { clientUrlAt } from './context.ts';
 import { Fleet, type Scenario } from './fleet.ts';
 import { nameOf } from './network.ts';
 import type { Pod } from './pod.ts';
+import { backUp, restoreUnderFaults } from './restores.ts';
 import { Volume } from './volume.ts';
 
 /** The default `sessionTtl`, which the pause of a founding covers also for a client outside the fleet. */
@@ -345,12 +345,8 @@ export const LISTED_SCENARIOS: Readonly<Record<string, Scenario<ListedFleet>>> =
       const { chance, context, operator, clusterId } = fleet;
       const { judge } = context;
       await fleet.expectGrants(fleet.pods);
-      const copy = (fleet.pods.find(({ leads }) => leads) as Pod).volume.duplicate(true);
-      const reading = copy.mount(new SimulatedProcess('backup', fleet.world, { originMs: 0, ratePpm: 0 })).readLog();
-      fleet.world.touch();
-      await fleet.pass(1000);
-      const source = await reading;
-      if (source === undefined) throw new Error('the leader has no log');
+      const backup = await backUp(fleet);
+      const { source } = backup;
       if (chance.oneIn(2)) {
         fleet.changeAddress();
         await fleet.recover();
@@ -365,12 +361,28 @@ export const LISTED_SCENARIOS: Readonly<Record<string, Scenario<ListedFleet>>> =
       fleet.boot(chance.pick(fleet.listed));
       await fleet.pass(1000);
       judge.backup = { cluster: judge.clusterAt(source.index), index: source.index };
-      const run = operator.beginInit({ force: true }, fleet.pods[0], { path: 'locks.backup', source });
+      const run = operator.beginInit({ force: true }, fleet.pods[0], backup);
       await operator.finish();
       expectThat(!(run.outcome instanceof InitError), 'the restore succeeds');
       fleet.bootAll();
       await fleet.heal();
       for (const _ of [1, 2, 3]) await fleet.expectGrants(fleet.pods);
+    },
+  },
+
+  'faults during init --from with autoInit': {
+    mayLoseLocks: true,
+    run(fleet) {
+      const first = fleet.chance.pick(fleet.listed);
+      return restoreUnderFaults(fleet, {
+        request: { force: true, pauseMs: PAUSE_MS },
+        startEmpty() {
+          for (const machine of fleet.listed) fleet.swapDisk(machine);
+          fleet.boot(first);
+        },
+        restart: () => fleet.boot(first),
+        startRest: () => fleet.bootAll(),
+      });
     },
   },
 };

@@ -9,6 +9,7 @@ import { MACHINE_SCENARIOS } from './machines.ts';
 import { SHORT_PAUSE_MS } from './operator.ts';
 import type { Pod } from './pod.ts';
 import { RESTART_SCENARIOS } from './restarts.ts';
+import { RESTORE_SCENARIOS } from './restores.ts';
 import { ROLLOUT_SCENARIOS } from './rollouts.ts';
 import { SLOWNESS_SCENARIOS } from './slowness.ts';
 import { TICK_SCENARIOS } from './ticks.ts';
@@ -296,6 +297,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   ...SLOWNESS_SCENARIOS,
   ...TICK_SCENARIOS,
   ...FULL_CLUSTER_SCENARIOS,
+  ...RESTORE_SCENARIOS,
 };
 
 export const EMBEDDED_FAULTS: readonly string[] = Object.keys({
