@@ -48,6 +48,34 @@ jobs:
           path: simulation.log
           overwrite: true
 
+  recoveries:
+    strategy:
+      fail-fast: false
+      matrix:
+        fault: [cluster restored, operator mistake]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 130
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: 26
+          package-manager-cache: false
+      - timeout-minutes: 120
+        run: |
+          first=$((GITHUB_RUN_ID % 1000000 * 1000 + 1))
+          command=(npm run sim -- --seeds "$first..$((first + 299))" --fault '${{ matrix.fault }}')
+          echo "${command[*]@Q}" | tee "$GITHUB_STEP_SUMMARY" simulation.log
+          "${command[@]}" 2>&1 | tee --append simulation.log
+      - if: failure()
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: simulation-${{ matrix.fault }}
+          path: simulation.log
+          overwrite: true
+
   fleet:
     runs-on: ubuntu-24.04
     timeout-minutes: 120

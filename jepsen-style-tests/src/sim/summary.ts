@@ -98,6 +98,10 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'machine has a new address',
     'disk full',
     'rollout stalled',
+    'upgrade rolled back',
+    'rollback refused',
+    'finish-upgrade repeated',
+    'repeated restore found its cluster',
     'cluster replaced',
   ],
   kubernetes: [

@@ -3,6 +3,24 @@ import type { PlantedBug } from '../planted-bug.ts';
 
 const faults = [CLUSTER_RESTORED];
 
+/** Makes a stopped node's directory report `term` instead of its last entry's, which changes the operator's choice. */
+function wrongChoice(name: string, what: string, term: string): PlantedBug {
+  const replay =
+    'await replayLog(snapshot === undefined ? undefined : await sourceOf(disk, snapshot), runs, stateMachine)';
+  return {
+    name,
+    what,
+    edits: [
+      {
+        module: 'raft/dist/node/stopped-node',
+        find: `return ${replay};`,
+        replace: `return { ...${replay}, term: ${term} };`,
+      },
+    ],
+    shownBy: { world: 'service', seed: 11, faults, promise: 'the best survivor' },
+  };
+}
+
 /** Bugs in clusters that are recovered from a lost cluster's data. */
 export const RECOVERY_BUGS: readonly PlantedBug[] = [
   {
@@ -35,6 +53,12 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
     edits: [{ module: 'lockd/dist/backup/recovered-state', find: 'yield completionRecord(completion);', replace: ';' }],
     shownBy: { world: 'service', seed: 16, faults },
   },
+  wrongChoice('recovered-from-the-longest-log', 'a recovery takes the survivor with the highest index', '1'),
+  wrongChoice(
+    'recovered-by-the-current-term',
+    'a recovery compares the current terms of the survivors, not those of their last entries',
+    'found.hardState.term',
+  ),
   {
     name: 'recovered-as-a-stranger',
     what: 'a recovered cluster does not say which one it goes on for, so that no client goes over',
@@ -70,5 +94,17 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
       },
     ],
     shownBy: { world: 'service', seed: 2, faults: [OPERATOR_MISTAKE] },
+  },
+  {
+    name: 'restore-ignores-its-cluster',
+    what: 'a repeated lockd init --from ignores the cluster that the interrupted command has created',
+    edits: [
+      {
+        module: 'lockd/dist/embed/discovery/init',
+        find: 'if (cluster === null) continue;',
+        replace: 'if (cluster === null || isRestore) continue;',
+      },
+    ],
+    shownBy: { world: 'embedded', seed: 2, faults: ['two concurrent inits', 'faults during init --from'] },
   },
 ];
