@@ -18,7 +18,7 @@ const LOOK_MS = 50;
 const ANSWER_US = 20 * SECOND_US;
 /** A step that takes this long makes the operator look for a remedy in the manual. */
 const PATIENCE_US = 6 * SECOND_US;
-/** Every step must be finished within this time, which includes the faults that strike it. */
+/** Every step must be finished within this time, counted from its start or its last remedy. */
 const STEP_US = 60 * SECOND_US;
 const WAITING_REASONS: readonly string[] = ['not-caught-up', 'not-connected', 'change-pending'];
 
@@ -65,13 +65,13 @@ export class Operator {
   /** Waits until `isDone`. Rejects with a `Violation` if that takes too long. */
   async until(what: string, isDone: () => boolean | Promise<boolean>, everyMs: number = LOOK_MS): Promise<void> {
     const { world, site } = this.#context;
-    const sinceUs = world.nowUs;
+    let sinceUs = world.nowUs;
     this.#lastRefusal = '';
     while (!(await isDone())) {
       const waitedUs = world.nowUs - sinceUs;
-      if (waitedUs > STEP_US)
+      if (waitedUs > PATIENCE_US && this.#applyRemedies()) sinceUs = world.nowUs;
+      else if (waitedUs > STEP_US)
         throw new Violation('procedures finish', `${what} takes too long. ${this.#lastRefusal}${site.describe()}`);
-      if (waitedUs > PATIENCE_US) this.#applyRemedies();
       await this.sleep(everyMs);
     }
   }
@@ -152,9 +152,10 @@ export class Operator {
     return answer;
   }
 
-  /** Each remedy applies only to its documented cause, so that any other stall fails the run. */
-  #applyRemedies(): void {
+  /** Each remedy applies only to its documented cause, so that any other stall fails. Returns whether one did. */
+  #applyRemedies(): boolean {
     const { site, counters } = this.#context;
+    const before = site.absent.size + site.retired.size;
     const lacksQuorum = !site.hasQuorumWithout(site.subjects);
     for (const machine of site.absent) {
       if (!lacksQuorum && !site.subjects.includes(machine)) continue;
@@ -165,7 +166,10 @@ export class Operator {
       if (!this.#isInTheWay(machine)) continue;
       counters.add('retired machine had to be stopped');
       site.scrap(machine);
+      // It may be registered again already, so the command must be repeated from its start.
+      this.interrupt();
     }
+    return site.absent.size + site.retired.size < before;
   }
 
   /**
