@@ -105,6 +105,15 @@ export class Operations {
     }
   }
 
+  /**
+   * Ends the requests of this node's clients, which were disconnected. If this node serves again, it must not repeat
+   * them: the operator may have undone them since.
+   */
+  onClientsGone(): void {
+    for (const pending of this.#pending.filter(({ isOwn }) => isOwn))
+      this.#finish(pending, refused('no-leader', 'this node has stopped serving: try another node'));
+  }
+
   stop(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;

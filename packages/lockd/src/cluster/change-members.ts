@@ -93,7 +93,8 @@ export class AddMember extends MemberChange {
       return refused('address-taken', `${args.peer} is the address of ${other}: each node needs one of its own`);
     if (role !== undefined) {
       const known = cluster.driver.addressOf(node);
-      const isMoved = args.peer !== undefined && args.peer !== known?.peer;
+      // An address that the member has only advertised does not override the other nodes' settings.
+      const isMoved = args.peer !== undefined && (args.peer !== known?.peer || !known.isGiven);
       if (!isMoved && (args.client === undefined || args.client === known?.client)) return this.done(true);
       this.#proposeAddress();
       return undefined;

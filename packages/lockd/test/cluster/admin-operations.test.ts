@@ -140,6 +140,14 @@ describe('admin operations on the leader', () => {
     expect(ask('member-add', { name: 'n4', peer: 'host4:7201' }).value).toMatchObject({ ok: true, already: true });
   });
 
+  test('adding a moved member records its address as given, also if the member has advertised it before', () => {
+    cluster.addresses.set(node('n2'), { peer: 'moved:7201', client: undefined, isGiven: false });
+    const answer = ask('member-add', { name: 'n2', peer: 'moved:7201' });
+    clock.advance(100);
+    expect(answer.value).toMatchObject({ ok: true, role: 'voter' });
+    expect(cluster.addressOf(node('n2'))).toMatchObject({ peer: 'moved:7201', isGiven: true });
+  });
+
   test.each([
     ['member-add', { name: 'n4' }, 'no-address'],
     ['member-add', { name: 'n4', peer: 'n2:7201' }, 'address-taken'],
