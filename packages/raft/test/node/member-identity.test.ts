@@ -1,5 +1,5 @@
 /** A data directory counts under its name only from its own admission until its successor's registration. */
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { assert, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ConfigurationChange } from '../../src/core/configuration.ts';
 import { type LogIndex, nodeId, type ReadRound, type Term } from '../../src/core/ids.ts';
 import type { Message } from '../../src/core/message.ts';
@@ -47,19 +47,19 @@ class Site extends Cluster {
   async lead(id: string): Promise<void> {
     (await this.leader()).driver.transferLeadership(nodeId(id));
     await this.clock.advance(1000);
-    expect(this.leaders).toEqual([id]);
+    assert.deepEqual(this.leaders, [id]);
   }
 
   async change(type: ConfigurationChange['type'], id: string): Promise<void> {
     const { driver } = await this.leader();
-    expect(driver.proposeConfiguration([{ type, node: nodeId(id) }]).type).toBe('accepted');
+    assert.equal(driver.proposeConfiguration([{ type, node: nodeId(id) }]).type, 'accepted');
     await this.clock.advance(500);
   }
 
   async admit(id: string): Promise<void> {
     await this.startEmpty(id);
     await this.change('add-learner', id);
-    expect(this.node(id).driver.condition()).toBe('serving');
+    assert.equal(this.node(id).driver.condition(), 'serving');
   }
 
   async grow(...ids: string[]): Promise<void> {
@@ -236,7 +236,7 @@ describe('before its admission', () => {
   });
 
   test('a newcomer whose storage does not keep the admission restarts, catches up and leads', async () => {
-    const persist = LogStore.prototype.persist;
+    const persist = Reflect.get(LogStore.prototype, 'persist');
     const spy = vi.spyOn(LogStore.prototype, 'persist').mockImplementation(function (this: LogStore, duty) {
       if (duty.hardState === undefined) return persist.call(this, duty);
       const { term, votedFor, commitIndex } = duty.hardState;

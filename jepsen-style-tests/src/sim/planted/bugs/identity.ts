@@ -3,7 +3,7 @@ import type { PlantedBug } from '../planted-bug.ts';
 
 const KEEPS_LINK: Edit = {
   module: 'lockd/dist/peers/peer-links',
-  find: 'this.#dependencies?.isReplaced?.(name, hello.identity.instanceId) === true',
+  find: 'dependencies.maySucceed?.(peer.name, hello.identity) === true',
   replace: 'false',
 };
 
@@ -37,7 +37,7 @@ export const IDENTITY_BUGS: readonly PlantedBug[] = [
     name: 'predecessor-counts',
     what: 'a leader keeps the link, and counts the acknowledgements, of a data directory that was replaced',
     edits: [
-      // Otherwise the link closes within half a second, which hides the bug.
+      // Otherwise the successor soon takes the link over, which hides the bug.
       KEEPS_LINK,
       { module: 'raft/dist/members/members', find: 'return !this.isReplaced(from);', replace: 'return true;' },
       {
