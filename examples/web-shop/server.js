@@ -53,6 +53,8 @@ function failure(error) {
   return isUnavailable ? [503, 'try again'] : [500, 'internal error'];
 }
 
+// Each response ends its connection. A keep-alive connection would outlast `server.close()`, and keep bringing orders
+// while lockd closes. docs/guides/shutdown.md shows how to end connections only during the shutdown.
 const server = createServer((request, response) => {
   void route(request)
     .catch(failure)

@@ -1,4 +1,4 @@
-// Stops real Fastify and NestJS processes during a batch, with each kind of connection open, and counts the effects.
+// Stops real Express, Fastify and NestJS processes during a batch, with each kind of connection open, and counts effects.
 
 import { once } from 'node:events';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -192,8 +192,8 @@ async function expectDeployToLoseNothing(project, args, settings = {}) {
   const [late, download, stream] = await Promise.all(responses.map((response) => response.then(text)));
   expect.soft([late, download.length, stream]).toEqual(['ok', 30e6, '\nend']);
   if (query) expect.soft(await query.result).toEqual({ data: { late: 'ok' } });
-  if (project.framework === 'fastify') expect.soft((await responses[0]).headers.connection).toBe('close');
-  // Only the plugin ends the connection of a pending response, so NestJS on Fastify can refuse its next request.
+  if (project.framework !== 'nestjs') expect.soft((await responses[0]).headers.connection).toBe('close');
+  // The module does not end the connection of a pending response, so NestJS on Fastify can refuse its next request.
   const allowed = settings.adapter === 'fastify' ? ['ok', 503] : ['ok'];
   expect.soft((await traffic).filter((answer) => !allowed.includes(answer))).toEqual([]);
   // Apollo would wait 10 s for the idle connections. Without it, lockd must end them.
@@ -235,6 +235,30 @@ function testRequestDrain(start) {
     );
   });
 }
+
+describe('Express', () => {
+  const project = useProject('express', true, ['express@5', 'pg@8', 'pino@10', 'ws@8']);
+
+  test("the guide's application loses nothing in a deploy, with every kind of work at once", async () => {
+    await expectDeployToLoseNothing(project, ['guide-express.mjs']);
+  });
+
+  test('a request that arrives after the signal gets its lock, and ends its keep-alive connection', async () => {
+    const app = new Application(project, ['guide-express.mjs'], { port: await reservePorts(3), peers: 'this-machine' });
+    await app.untilBatchRuns();
+    await app.event('listening');
+    const head = 'POST /cases/quick HTTP/1.1\r\nHost: test\r\n';
+    // The start of the second request keeps the connection from counting as idle.
+    const socket = connect(app.port, HOST);
+    socket.write(`${head}\r\n${head}`);
+    await once(socket, 'data');
+    await app.terminateAfter();
+    await app.event('leaving');
+    socket.write('\r\n');
+    expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 200 .*\r\nConnection: close\r\n.*ok$/s);
+    await expectOrderlyEnd(app);
+  });
+});
 
 describe.each(firstUnlessFull([5, 4]))('Fastify %i', (major) => {
   const plugins = { 4: ['websocket@10', 'postgres@5'], 5: ['websocket@11', 'postgres@6'] }[major];

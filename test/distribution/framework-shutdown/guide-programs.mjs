@@ -1,4 +1,4 @@
-// The programs of the two guides, with the additions that their text describes, and with the parts of whole-*.cjs.
+// The programs of the guides, with the additions that their text describes, and with the parts of whole-*.cjs.
 // No time limit can pass in them, so the order of events does not depend on the machine's speed.
 
 import { codeSpansOf, pages, snippetsOf } from '../../documentation/pages.ts';
@@ -24,24 +24,49 @@ function fileOf(page, name, edits = {}) {
   };
 }
 
-const FASTIFY = 'docs/guides/web-service.md';
+const WEB_SERVICE = 'docs/guides/web-service.md';
 const REFERENCE = 'docs/reference/frameworks.md';
 const NESTJS = 'docs/guides/nestjs.md';
 
-export const fastifyStartFlags = () => spanOf(FASTIFY, '--close-grace-delay').replace('15000', '3600000').split(' ');
+export const fastifyStartFlags = () =>
+  spanOf(WEB_SERVICE, '--close-grace-delay').replace('15000', '3600000').split(' ');
+
+const service = () =>
+  fileOf(WEB_SERVICE, 'service.ts', { ', autoInit: true': '', '14_500': '3_600_000', '0 3 * * *': '0 3 1 1 *' });
+
+function express() {
+  const withWhole = { 'import ': "import whole from './whole-express.cjs'\n$&" };
+  return {
+    ...service(),
+    ...fileOf(WEB_SERVICE, 'setup.ts', {
+      ...withWhole,
+      '...lockOptions': '$&, ...whole.place',
+      'export const service': 'const worker = whole.startWork(locks)\n$&',
+      // The handover and the worker are added as in docs/guides/shutdown.md.
+      'await Promise.race([': 'locks.cluster.leave()\n$&Promise.all([',
+      ', sleep(4000)': ', worker.close()]), sleep(whole.NEVER_MS)',
+      "{ drain: '3s' })": "{ drain: '1h', handover: '1h' })\nawait whole.closePool()",
+    }),
+    ...fileOf(WEB_SERVICE, 'express.ts', {
+      ...withWhole,
+      '.use(onError)': ".post('/cases/:name', whole.route)$&",
+      'process.env.PORT })': '$&\nwhole.addTo(server)',
+    }),
+  };
+}
 
 function fastify() {
-  const handover = spanOf(FASTIFY, 'handover:').replace('8s', '1h');
+  const handover = spanOf(WEB_SERVICE, 'handover:').replace('8s', '1h');
   const edits = {
     'import ': "import whole from './whole-fastify.cjs'\n$&",
     'await app.register(lockdPlugin': 'const workers = []\n$&',
-    'client: locks': `client: whole.observe(locks), ${spanOf(FASTIFY, 'stopWorkers:')}, ${handover}, ...whole.limits`,
+    'client: locks': `client: whole.observe(locks), ${spanOf(WEB_SERVICE, 'stopWorkers:')}, ${handover}, ...whole.limits`,
     '...lockOptions': '$&, ...whole.place',
     'return app\n': 'await whole.addTo(app, workers)\n$&',
   };
   // `fastify start` creates the instance, and loads the application as a plugin.
   const [plugin] = Object.values(
-    fileOf(FASTIFY, 'app.ts', {
+    fileOf(WEB_SERVICE, 'app.ts', {
       ...edits,
       'async function buildApp(embedLocks = embed)': 'default async function (app, _options)',
       'const app = Fastify({ logger: true })': 'const embedLocks = embed',
@@ -49,9 +74,9 @@ function fastify() {
     }),
   );
   return {
-    ...fileOf(FASTIFY, 'service.ts', { ', autoInit: true': '', '14_500': '3_600_000', '0 3 * * *': '0 3 1 1 *' }),
-    ...fileOf(FASTIFY, 'app.ts', edits),
-    ...fileOf(FASTIFY, 'fastify.ts'),
+    ...service(),
+    ...fileOf(WEB_SERVICE, 'app.ts', edits),
+    ...fileOf(WEB_SERVICE, 'fastify.ts'),
     'guide-plugin.mts': plugin,
   };
 }
@@ -79,4 +104,4 @@ function nestjs() {
   };
 }
 
-export const GUIDE_PROGRAMS = { fastify, nestjs };
+export const GUIDE_PROGRAMS = { express, fastify, nestjs };
