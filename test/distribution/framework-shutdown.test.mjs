@@ -79,8 +79,10 @@ class Application extends Subprocess {
 async function expectOrderlyEnd(app) {
   expect((await app.ended()) ?? app.child.signalCode).toBe(app.orderlyEnd);
   expect(app.events.filter((event) => IN_ORDER.includes(event)).slice(0, IN_ORDER.length)).toEqual(IN_ORDER);
+  // A whole application has no quorum until the test has run `lockd init`, which precedes the first item.
+  const output = app.stdout.replace(/^.*?"charged"/s, (start) => start.replaceAll('LOCKD_NO_QUORUM', ''));
   // The test may run in a container, and it keeps the batch running beyond its next tick.
-  expect(app.stdout).not.toMatch(/"LOCKD_(?!NO_VOLUME|SCHEDULE_LONG_RUN)/);
+  expect(output).not.toMatch(/"LOCKD_(?!NO_VOLUME|SCHEDULE_LONG_RUN)/);
 }
 
 function expectBeforeClosing(app, event) {
@@ -372,6 +374,40 @@ describe.each(firstUnlessFull([12, 11, 10]))('NestJS %i', (major) => {
 
     test.runIf(major >= 12)('a microservice beside HTTP stops before the client closes', FULL, async () => {
       await expectMicroserviceToStopFirst(await start({ microservice: 'beside' }));
+    });
+  });
+
+  describe('with an early close of Fastify', () => {
+    async function eventsOf(settings) {
+      const app = new Application(project, ['nestjs-closes-fastify.cjs'], { ...settings, port: await reservePorts(1) });
+      expect(await app.ended()).toBe(0);
+      return app.events.join(' ');
+    }
+
+    test.runIf(major >= 12)('Apollo loses nothing in a deploy, although the pool is a plugin', async () => {
+      const settings = { adapter: 'fastify', hasApollo: true, isPoolPlugin: true };
+      await expectDeployToLoseNothing(project, ['guide-main.mjs'], settings);
+    });
+
+    test('a program that closes only Fastify gets its plugins closed', async () => {
+      expect(await eventsOf({ caller: 'alone' })).toBe('plugin-closed finished');
+    });
+
+    test.each(['promise', 'callback'])('a hook with a %s leaves the plugins open since NestJS 12', async (caller) => {
+      expect(await eventsOf({ caller })).toBe(
+        major >= 12
+          ? 'hook-finished lockd-closing lockd-closed plugin-closed pool-closed finished'
+          : 'plugin-closed hook-finished lockd-closing lockd-closed pool-closed finished',
+      );
+    });
+
+    test('a hook can wait for a call from before the shutdown', async () => {
+      expect(await eventsOf({ caller: 'earlier' })).toMatch(/^plugin-closed hook-finished .* finished$/);
+    });
+
+    test.runIf(major >= 12)("a plugin's error is logged, and the pools still close", async () => {
+      const events = (await eventsOf({ caller: 'promise', isPluginFailing: true })).split(' ');
+      expect(events).toEqual(expect.arrayContaining(['plugin-error', 'pool-closed', 'finished']));
     });
   });
 

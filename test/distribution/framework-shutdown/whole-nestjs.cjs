@@ -5,7 +5,7 @@ const { Gateway, moduleOf, pool, Routes } = require('./app.module.cjs');
 const { scheduleBatch, Worker } = require('./whole-work.cjs');
 const work = require('./work.cjs');
 
-const { adapter, hasApollo } = work.settings;
+const { adapter, hasApollo, isPoolPlugin } = work.settings;
 
 function apollo() {
   const { ApolloDriver } = require('@nestjs/apollo');
@@ -30,7 +30,7 @@ function modules(hooksWith) {
     });
   const web = moduleOf({ controllers: [Routes], providers: [Gateway] });
   // One worker stops after Apollo, in whichever order this version destroys the modules.
-  return [pool(), feature(), ...(hasApollo ? [apollo()] : []), feature(), web];
+  return [...(isPoolPlugin ? [] : [pool()]), feature(), ...(hasApollo ? [apollo()] : []), feature(), web];
 }
 
 function observe(locks) {
@@ -42,6 +42,7 @@ async function create(module) {
   const adapters = adapter === 'fastify' ? [new (require('@nestjs/platform-fastify').FastifyAdapter)()] : [];
   const app = await NestFactory.create(module, ...adapters, { logger: ['error', 'warn'] });
   adapters[0]?.getInstance().addContentTypeParser('*', async () => {});
+  if (isPoolPlugin) await app.register(async (scope) => scope.addHook('onClose', work.closePool));
   app.getHttpServer().keepAliveTimeout = work.NEVER_MS;
   app.getHttpServer().once('listening', () => work.report('listening'));
   return app.useWebSocketAdapter(new WsAdapter(app));
