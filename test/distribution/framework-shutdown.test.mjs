@@ -381,7 +381,7 @@ describe.each(firstUnlessFull([12, 11, 10]))('NestJS %i', (major) => {
     async function eventsOf(settings) {
       const app = new Application(project, ['nestjs-closes-fastify.cjs'], { ...settings, port: await reservePorts(1) });
       expect(await app.ended()).toBe(0);
-      return app.events.join(' ');
+      return app.events.map(String).join(' ');
     }
 
     test.runIf(major >= 12)('Apollo loses nothing in a deploy, although the pool is a plugin', async () => {

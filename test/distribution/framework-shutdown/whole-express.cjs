@@ -15,13 +15,12 @@ const route = (request, response) => work.respond(request.socket.server, request
 function addTo(server) {
   server.keepAliveTimeout = work.NEVER_MS;
   const sockets = new WebSocketServer({ server }).on('connection', (socket) => {
-    socket.on('message', work.onMessage).on('close', () => work.report('disconnected'));
+    socket.on('message', () => void work.onMessage()).on('close', () => work.report('disconnected'));
   });
   // This listener runs before the guide's. A stream that ended at once would leave a connection that counts as idle.
-  process.on('SIGTERM', async () => {
+  process.on('SIGTERM', () => {
     for (const socket of sockets.clients) socket.terminate();
-    await work.intoShutdown(server);
-    work.endStreams();
+    void work.intoShutdown(server).then(work.endStreams);
   });
   server.once('listening', () => work.report('listening'));
 }

@@ -1,4 +1,7 @@
-import type { FastifyInstance } from 'fastify';
+/** Fastify's `close` returns a promise unless it gets a callback. */
+interface Closable {
+  close: (done?: (error: unknown) => void) => Promise<unknown> | undefined;
+}
 
 /**
  * Splits a `close()` of Fastify that a shutdown hook of NestJS calls, as Apollo's does. That call resolves when the
@@ -6,17 +9,17 @@ import type { FastifyInstance } from 'fastify';
  * resolved, so a close handler cannot simply wait, and this replaces the public method instead.
  */
 export class EarlyClose {
-  readonly #app: FastifyInstance;
-  readonly #close: () => PromiseLike<unknown>;
+  readonly #app: Closable;
+  readonly #close: Closable['close'];
   readonly #serverClosed = latch();
   readonly #resumed = latch();
-  #closing: PromiseLike<unknown> | undefined;
+  #closing: Promise<unknown> | undefined;
   #hasResumed = false;
 
-  constructor(app: FastifyInstance) {
+  constructor(app: Closable) {
     this.#app = app;
     this.#close = app.close;
-    Object.assign(app, { close: (done?: (error: unknown) => void) => this.#closeServer(done) });
+    app.close = (done) => this.#closeServer(done);
   }
 
   /** For the close handler between the server and the plugins. */
@@ -27,7 +30,7 @@ export class EarlyClose {
   }
 
   resume(): void {
-    if (this.#closing === undefined) Object.assign(this.#app, { close: this.#close });
+    if (this.#closing === undefined) this.#app.close = this.#close;
     this.#hasResumed = true;
     this.#resumed.open();
   }
