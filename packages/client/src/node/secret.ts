@@ -51,7 +51,7 @@ export interface SecretTls {
   readonly ca: string;
   readonly servername: string;
   readonly minVersion: 'TLSv1.3';
-  readonly rejectUnauthorized: boolean;
+  readonly rejectUnauthorized?: boolean;
   readonly secureOptions: number;
 }
 
