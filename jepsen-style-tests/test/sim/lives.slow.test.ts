@@ -13,6 +13,10 @@ test.for([1, 2, 3, 4])(
   },
 );
 
+test('a member tries each listed address of a peer while a replaced machine probes from another one', async () => {
+  expect((await simulateLives({ seed: 301_010, world: 'lives' })).failure).toBeUndefined();
+}, 240_000);
+
 test('a life is reproducible from its seed, also while its trace is printed', async () => {
   const request = { seed: 5, world: 'lives' } as const;
   const lines: string[] = [];
