@@ -17,6 +17,14 @@ test('a member tries each listed address of a peer while a replaced machine prob
   expect((await simulateLives({ seed: 301_010, world: 'lives' })).failure).toBeUndefined();
 }, 240_000);
 
+test.for([
+  ['no quorum is left before the next procedure', 300_718],
+  ['a returned machine that it had to stop has taken its name back', 301_272],
+  ['an initial member lost its disk before it was registered', 300_970],
+] as const)('the operator finishes a life in which %s', { timeout: 240_000 }, async ([, seed]) => {
+  expect((await simulateLives({ seed, world: 'lives' })).failure).toBeUndefined();
+});
+
 test('a life is reproducible from its seed, also while its trace is printed', async () => {
   const request = { seed: 5, world: 'lives' } as const;
   const lines: string[] = [];

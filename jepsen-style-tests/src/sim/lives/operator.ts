@@ -166,6 +166,7 @@ export class Operator {
       if (!this.#isInTheWay(machine)) continue;
       counters.add('retired machine had to be stopped');
       site.scrap(machine);
+      site.stopped.add(machine);
       // It may be registered again already, so the command must be repeated from its start.
       this.interrupt();
     }

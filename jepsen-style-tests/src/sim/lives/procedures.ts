@@ -77,6 +77,7 @@ export class Procedures {
 
   /** Chooses one of the procedures that the manual allows in the cluster's state. */
   choose(): Procedure {
+    if (!this.#site.hasQuorumWithout([])) return 'restart after an absence';
     const weights = this.#weights();
     return pickByWeight(this.#chance, PROCEDURES, (procedure) => weights[procedure]);
   }
@@ -193,6 +194,7 @@ export class Procedures {
     const site = this.#site;
     const { counters, hasAutopilot, onRetired } = this.#context;
     const keepsAddress = this.#chance.oneIn(hasAutopilot ? 2 : 5);
+    const wereRegistered = lost.every((machine) => this.#isRegistered(machine));
     const hosts = keepsAddress ? lost.map(({ host }) => host) : site.takeHosts(lost.length);
     for (const machine of lost) {
       site.retire(machine);
@@ -207,7 +209,7 @@ export class Procedures {
     }
     for (const machine of lost) onRetired(machine);
     const isListed = successors.every(({ flags }) => flags.join === undefined);
-    if (hasAutopilot && keepsAddress && isListed && site.absent.size === 0) {
+    if (hasAutopilot && keepsAddress && isListed && wereRegistered && site.absent.size === 0) {
       counters.add('replacement left to the autopilot');
       return;
     }
@@ -284,13 +286,15 @@ export class Procedures {
     }
   }
 
-  /** A retired machine that runs, and is registered under its name. */
+  /** A retired machine that has returned, and is registered under its name. */
   #usurper(): Machine | undefined {
+    const { retired, stopped } = this.#site;
+    return [...[...retired].filter(({ isUp }) => isUp), ...stopped].find((machine) => this.#isRegistered(machine));
+  }
+
+  #isRegistered({ name, instanceId }: Machine): boolean {
     const leader = this.#site.leader?.service;
-    return [...this.#site.retired].find(
-      ({ name, instanceId, isUp }) =>
-        isUp && leader?.isServing === true && leader.driver.instanceOf(name) === instanceId,
-    );
+    return leader?.isServing === true && leader.driver.instanceOf(name) === instanceId;
   }
 
   /** Whether exactly the members vote, and all that are present are registered, up to date and linked to each other. */

@@ -19,6 +19,8 @@ export class Site {
   readonly absent: Set<Machine> = new Set();
   /** The machines that were replaced or removed, and still have their disk and their address. */
   readonly retired: Set<Machine> = new Set();
+  /** The retired machines that returned, and that the operator had to stop. One may have taken its name back. */
+  readonly stopped: Set<Machine> = new Set();
   readonly #names: readonly NodeId[];
   readonly #founders: readonly NodeId[];
   readonly #context: MachineContext;
