@@ -5,7 +5,7 @@ import { rampUp } from '../src/scenarios/ramp-up.ts';
 async function periodsOf(rateIn: (period: number) => number, workers = [1]): Promise<number> {
   let count = 0;
   const load = { run: async () => ({ cycles: rateIn(++count), seconds: 1 }) as WorkloadResult };
-  await rampUp({ log() {} }, 'etcd', load, { workers, warmUpMs: 1000 });
+  await rampUp({ log() {} }, [{ name: 'etcd', load }], { workers, warmUpMs: 1000 });
   return count;
 }
 
@@ -24,4 +24,14 @@ test('a few slow periods do not end the warm-up of a rate that has risen for lon
 
 test('a rate that keeps rising fails the benchmark', async () => {
   await expect(periodsOf((period) => 1.1 ** period)).rejects.toThrow('the rate of etcd is still rising');
+});
+
+test('a system that has rested during the warm-up of another is warmed again', async () => {
+  const periods: string[] = [];
+  const system = (name: string) => ({
+    name,
+    load: { run: async () => ({ cycles: Math.sign(periods.push(name)), seconds: 1 }) as WorkloadResult },
+  });
+  await rampUp({ log() {} }, [system('a'), system('b')], { workers: [1], warmUpMs: 1000 });
+  expect(periods.join('')).toBe(`${'a'.repeat(10)}${'b'.repeat(10)}aaa`);
 });

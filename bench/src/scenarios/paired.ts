@@ -70,7 +70,7 @@ export async function measureInTurns(
   { workers: loads, repeats, warmUpMs, measureMs }: PairedOptions,
   pace: { readonly intervalMs?: number } = {},
 ): Promise<readonly Row[]> {
-  for (const { name, load } of contenders) await rampUp(context, name, load, { workers: loads, warmUpMs });
+  await rampUp(context, contenders, { workers: loads, warmUpMs });
   const cells = loads.flatMap((workers) =>
     contenders.map((contender): readonly [Contender, Row] => [
       contender,

@@ -47,7 +47,8 @@ export async function runW1(
         ttlMs: SESSION_TTL_MS,
       });
     }
-    for (const [system, load] of loads) await rampUp(context, system.name, load, options);
+    const named = [...loads].map(([{ name }, load]) => ({ name, load }));
+    await rampUp(context, named, options);
     for (let repeat = 1; repeat <= options.repeats; repeat++) {
       for (const workers of options.workers) {
         for (const [system, load] of loads) {
