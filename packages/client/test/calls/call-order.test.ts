@@ -377,7 +377,7 @@ test('a setLimit() that waits for an earlier one ends with the session', async (
   ]);
 });
 
-test("a holder's extend does not wait behind another caller's SET", async () => {
+test.for([1, 2])("a holder's extend does not wait behind another caller's SET (%d at once)", async (count) => {
   const { world, cluster, client, redis, set, byValue, now } = await open();
   // This lock keeps the lost session from being closed at once.
   await now(client.acquire('b', { lockDelay: '1s' }));
@@ -387,7 +387,9 @@ test("a holder's extend does not wait behind another caller's SET", async () => 
   await world.settle();
   world.clock.freeze(16_000);
   await world.advance(1);
-  const calls = [outcome(set('other')), outcome(byValue(EXTEND))];
+  const acquire = outcome(set('other'));
+  const extensions = Array.from({ length: count }, () => outcome(byValue(EXTEND)));
   await world.advance(1000);
-  expect(calls).toMatchObject([{ state: 'pending' }, { value: 1 }]);
+  expect(acquire.state).toBe('pending');
+  expect(extensions.map(({ value }) => value)).toEqual(Array(count).fill(1));
 });
