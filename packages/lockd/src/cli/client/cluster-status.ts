@@ -135,27 +135,13 @@ export async function clusterStatusBy(
   // Rows are keyed by cluster and name, because two clusters may use the same node names. A node without a cluster ID
   // counts as part of the first cluster.
   const keyOf = (name: string, cluster: string | null): string => JSON.stringify([cluster ?? clusterIds[0], name]);
-  const rows = new Map<string, StatusRow>();
-  const copies: StatusRow[] = [];
-  const processes = new Map<string, NodeStatus[]>();
+  const { rows, copies } = reachableRows(answers, keyOf);
   let leader: NodeStatus | undefined;
   let newestTerm = -1;
   let clusterId: string | null = null;
-  for (const [address, answer] of answers) {
+  for (const answer of answers.values()) {
     if (!answer.isReachable) continue;
     const { status } = answer;
-    const key = keyOf(status.name, status.clusterId);
-    const row = reachableRow(status, address);
-    const other = rows.get(key);
-    const namesakes = processes.get(key) ?? [];
-    processes.set(key, [...namesakes, status]);
-    // A replaced machine, or a node on a copied directory, has a member's name. Show both, with the member first.
-    if (other === undefined) rows.set(key, row);
-    else if (isNotServing(other) !== isNotServing(row) || !namesakes.some((seen) => mayBeOneProcess(seen, status))) {
-      const isMember = rankOf(row) > rankOf(other);
-      copies.push(isMember ? other : row);
-      if (isMember) rows.set(key, row);
-    } else if (namesakes.length === 1 && !isNotServing(row)) rows.set(key, row);
     clusterId ??= status.clusterId;
     newestTerm = Math.max(newestTerm, status.term);
     if (status.role === 'leader' && status.term >= (leader?.term ?? -1)) leader = status;
@@ -213,6 +199,32 @@ export async function clusterStatusBy(
 
 export function isNotServing({ role }: StatusRow): boolean {
   return role === 'joining' || role === 'damaged' || role === 'quarantined';
+}
+
+/** A replaced machine, or a node on a copied directory, has a member's name. Its row goes to `copies`. */
+function reachableRows(
+  answers: ReadonlyMap<string, NodeAnswer>,
+  keyOf: (name: string, cluster: string | null) => string,
+): { readonly rows: Map<string, StatusRow>; readonly copies: readonly StatusRow[] } {
+  const rows = new Map<string, StatusRow>();
+  const copies: StatusRow[] = [];
+  const processes = new Map<string, NodeStatus[]>();
+  for (const [address, answer] of answers) {
+    if (!answer.isReachable) continue;
+    const { status } = answer;
+    const key = keyOf(status.name, status.clusterId);
+    const row = reachableRow(status, address);
+    const other = rows.get(key);
+    const namesakes = processes.get(key) ?? [];
+    processes.set(key, [...namesakes, status]);
+    if (other === undefined) rows.set(key, row);
+    else if (isNotServing(other) !== isNotServing(row) || !namesakes.some((seen) => mayBeOneProcess(seen, status))) {
+      const isMember = rankOf(row) > rankOf(other);
+      copies.push(isMember ? other : row);
+      if (isMember) rows.set(key, row);
+    } else if (namesakes.length === 1 && !isNotServing(row)) rows.set(key, row);
+  }
+  return { rows, copies };
 }
 
 /** Of two nodes with one name, the member is the one that serves, and has the later commit. */
