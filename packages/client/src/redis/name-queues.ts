@@ -3,8 +3,8 @@ import type { Port } from './port.ts';
 
 /**
  * Keeps the commands on one key in call order, as a Redis connection does. The lockd client already orders
- * conflicting requests, so only a command with several steps starts a queue: one that reads first, or that also goes to Redis
- * during a migration.
+ * conflicting requests, so only a command with several steps starts a queue: one that reads first, or that also goes
+ * to Redis during a migration.
  */
 export class NameQueues {
   readonly #port: Port;

@@ -127,10 +127,13 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
   const advertised = voter?.advertisedPeer ?? undefined;
   const place = advertised === undefined ? '' : ` at ${shownAddress(advertised)}`;
   if (isSame && peer !== member?.peer && peer !== advertised) {
-    // The other members must keep dialing this voter where it runs.
-    if (typeof member?.peer === 'string' && (advertised ?? member.peer) === member.peer)
+    let message = `${name} was not replaced: the node with the old data directory still runs${place}, and has its vote back. To replace it, ${remedy}`;
+    // The other members must keep dialing this voter where it runs. A leader before 0.15 does not report that place.
+    if (typeof member?.peer === 'string' && (advertised ?? member.peer) === member.peer) {
       await askCluster(settings, 'member-add', { name, peer: member.peer, client: member.client });
-    const message = `${name} was not replaced: the node with the old data directory still runs${place}, and has its vote back. To replace it, ${remedy}`;
+      if (advertised === undefined)
+        message += `. Its address is ${shownAddress(member.peer)} again. If it has moved with its data, run: lockd member add ${name} --peer ${shownAddress(peer)}`;
+    }
     return conclude(settings, { ok: false, reason: 'old-directory', message, name }, '');
   }
   const finding = isOld

@@ -99,6 +99,13 @@ test.each([
     code: 1,
     words: 'n3 was not replaced',
   },
+  {
+    when: 'the node has moved with its data under a leader that reports no advertised address',
+    before: [OLD],
+    after: OLD,
+    code: 1,
+    words: 'Its address is old:7201 again. If it has moved with its data, run: lockd member add n3 --peer new:7201',
+  },
 ])('lockd member replace claims no new data directory if $when', async ({ before, after, code, words }) => {
   const [port] = (await freePorts(1)) as [number];
   const lists = [before, [after]];
