@@ -146,8 +146,7 @@ export class Faults {
         return this.#crash(site.machines, chance, lastsUs);
       case 'member stays down': {
         const victim = actor !== undefined && site.members.includes(actor) && chance.oneIn(2) ? actor : any;
-        site.absent.add(victim);
-        victim.isEnabled = false;
+        site.keepDown(victim);
         return victim.crash(chance.oneIn(2));
       }
       case 'one link cut':

@@ -51,6 +51,8 @@ export class Procedures {
     const site = this.#site;
     const operator = this.#operator;
     this.#begin('bootstrap', site.members);
+    const lateness = this.#chance.split('late founder');
+    if (site.members.length >= 3 && lateness.oneIn(20)) site.keepDown(lateness.pick(site.members));
     for (const machine of this.#chance.sample(site.members, site.members.length)) {
       machine.start();
       await operator.sleep(this.#chance.pick([0, 5, 100]));

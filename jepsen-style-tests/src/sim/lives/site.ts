@@ -15,7 +15,7 @@ export class Site {
   members: readonly Machine[];
   /** The members that the current procedure is about. */
   subjects: readonly Machine[] = [];
-  /** The members that have crashed, and stay down until the operator needs them. */
+  /** The members that have crashed or never started, and stay down until the operator needs them. */
   readonly absent: Set<Machine> = new Set();
   /** The machines that were replaced or removed, and still have their disk and their address. */
   readonly retired: Set<Machine> = new Set();
@@ -105,6 +105,12 @@ export class Site {
     this.#context.counters.add('retired machine booted');
     machine.isEnabled = true;
     machine.start();
+  }
+
+  /** Begins the absence of a member. */
+  keepDown(machine: Machine): void {
+    this.absent.add(machine);
+    machine.isEnabled = false;
   }
 
   /** Ends the absence of a member. */
