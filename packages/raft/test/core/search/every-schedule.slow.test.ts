@@ -5,8 +5,10 @@ import { searchEverySchedule } from './search.ts';
 test.for(Object.entries(SCENARIOS))(
   'every schedule of the Raft core is safe with %s (guarantees 1 and 9)',
   ([, scenario]) => {
-    const { fault, schedule } = searchEverySchedule(scenario);
+    const { fault, schedule, states } = searchEverySchedule(scenario);
     expect(fault, `The shortest failing schedule:\n${schedule.join('\n')}\n`).toBeUndefined();
+    // A setup that leaves nothing to explore would pass too.
+    expect(states).toBeGreaterThan(100);
   },
 );
 
