@@ -5,7 +5,7 @@ import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
 import type { AutopilotDependencies, Roster } from './autopilot.ts';
 import type { ListedView, MemberView } from './autopilot-policy.ts';
-import { INQUIRY_INTERVAL_MS, INQUIRY_VALID_MS } from './timing.ts';
+import { FAILED_AFTER_MS, INQUIRY_INTERVAL_MS, INQUIRY_VALID_MS } from './timing.ts';
 
 export interface ListedMembersDependencies extends Pick<AutopilotDependencies, 'self' | 'clock' | 'driver'> {
   /** Names in this node's `--initial-cluster`. */
@@ -42,7 +42,10 @@ export class ListedMembers implements Roster {
     const listed = [...new Set([...initialCluster, ...announced])];
     if (nowMs >= this.#nextInquiryMs) {
       this.#nextInquiryMs = nowMs + INQUIRY_INTERVAL_MS;
-      for (const name of listed) if (name !== self && !transport.isConnected(name)) this.#inquire(name);
+      // An empty node keeps a link that was accepted before this node had applied the registration of its predecessor.
+      const silent = members.filter(({ silentMs }) => silentMs >= FAILED_AFTER_MS).map(({ name }) => name);
+      for (const name of listed)
+        if (name !== self && (!transport.isConnected(name) || silent.includes(name))) this.#inquire(name);
     }
     const empty = listed.filter((name) => {
       const answer = this.#empty.get(name);
