@@ -97,7 +97,9 @@ export class Procedures {
 
   #weights(): Readonly<Record<Procedure, number>> {
     const { members, present, absent, freeNames } = this.#site;
-    const canLose = (count: number): boolean => 2 * (present.length - count) > members.length;
+    // An initial member that has only just started has no data, and cannot help to elect a leader.
+    const withData = present.filter(({ hasSnapshot }) => hasSnapshot).length;
+    const canLose = (count: number): boolean => 2 * (withData - count) > members.length;
     return {
       add: freeNames.length === 0 ? 0 : members.length < 3 ? 40 : 10,
       remove: members.length === 1 ? 0 : members.length === 2 ? 12 : 5,
