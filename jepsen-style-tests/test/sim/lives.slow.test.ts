@@ -21,6 +21,8 @@ test.for([
   ['no quorum is left before the next procedure', 300_718],
   ['a returned machine that it had to stop has taken its name back', 301_272],
   ['an initial member lost its disk before it was registered', 300_970],
+  ['a node still has the removal of an interrupted command', 401_295],
+  ['the autopilot must replace an empty node that is connected', 400_947],
 ] as const)('the operator finishes a life in which %s', { timeout: 240_000 }, async ([, seed]) => {
   expect((await simulateLives({ seed, world: 'lives' })).failure).toBeUndefined();
 });

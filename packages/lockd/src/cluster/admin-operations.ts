@@ -38,14 +38,18 @@ interface AskAgain {
   readonly askLeader: true;
 }
 
+interface Client {
+  readonly isClosed: boolean;
+}
+
 /** An unanswered admin request that this node has received, from a client or from another node. */
 interface Pending {
   readonly op: string;
   readonly args: KnownArguments;
   readonly deadlineMs: number;
   readonly answer: (answer: AdminAnswer | AskAgain) => void;
-  /** Whether the request came from a client of this node. Only such requests are forwarded to the leader. */
-  readonly isOwn: boolean;
+  /** Undefined if the request came from another node. Only a client's requests are forwarded to the leader. */
+  readonly client: Client | undefined;
   operation: Operation | undefined;
   /** The leader that the request was forwarded to, and the ID of the forwarded message. */
   asked: { readonly leader: NodeId; readonly id: number } | undefined;
@@ -54,7 +58,7 @@ interface Pending {
 
 /**
  * Handles admin requests, on every node. The leader executes them, and other nodes forward them to the leader. Every
- * operation is idempotent, so a request is forwarded again if the leader changes.
+ * operation is idempotent, so a request is forwarded again if the leader changes, unless its client has left.
  */
 export class Operations {
   readonly #dependencies: OperationsDependencies;
@@ -67,10 +71,10 @@ export class Operations {
   }
 
   /** Handles a request from a client of this node. Calls `answer` once. */
-  request(op: string, args: Arguments, answer: (answer: AdminAnswer) => void): void {
+  request(op: string, args: Arguments, client: Client, answer: (answer: AdminAnswer) => void): void {
     const backup = this.#dependencies.backups.request(op, args);
     if (backup !== undefined) void backup.then(answer);
-    else this.#add(op, args, (result) => answer(result as AdminAnswer), true);
+    else this.#add(op, args, (result) => answer(result as AdminAnswer), client);
   }
 
   onPayload(from: NodeId, payload: Extract<GatewayPayload, { readonly json: string }>): void {
@@ -83,7 +87,7 @@ export class Operations {
       const reply = (answer: AdminAnswer | AskAgain): void => {
         this.#dependencies.peers.sendApp(from, { type: 'admin-answer', id: payload.id, json: JSON.stringify(answer) });
       };
-      this.#add(op, isMap(args) ? args : {}, reply, false);
+      this.#add(op, isMap(args) ? args : {}, reply, undefined);
     } else {
       const pending = this.#pending.find(({ asked }) => asked?.id === payload.id);
       if (pending === undefined) return;
@@ -105,15 +109,6 @@ export class Operations {
     }
   }
 
-  /**
-   * Ends the requests of this node's clients, which were disconnected. If this node serves again, it must not repeat
-   * them: the operator may have undone them since.
-   */
-  onClientsGone(): void {
-    for (const pending of this.#pending.filter(({ isOwn }) => isOwn))
-      this.#finish(pending, refused('no-leader', 'this node has stopped serving: try another node'));
-  }
-
   stop(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
@@ -121,7 +116,12 @@ export class Operations {
       this.#finish(pending, refused('stopping', 'this node is shutting down: try another node'));
   }
 
-  #add(op: string, given: Arguments, answer: (answer: AdminAnswer | AskAgain) => void, isOwn: boolean): void {
+  #add(
+    op: string,
+    given: Arguments,
+    answer: (answer: AdminAnswer | AskAgain) => void,
+    client: Client | undefined,
+  ): void {
     if (this.#pending.length >= OPERATION_LIMITS.maxPending) {
       answer(
         refused('busy', `${OPERATION_LIMITS.maxPending} admin operations are in progress on this node: try again`),
@@ -142,7 +142,7 @@ export class Operations {
     const deadlineMs = clock.nowMs() + OPERATION_LIMITS.timeoutMs;
     const args = known(given);
     const isRepeated = given['repeated'] === true;
-    this.#pending.push({ op, args, deadlineMs, answer, isOwn, operation: undefined, asked: undefined, isRepeated });
+    this.#pending.push({ op, args, deadlineMs, answer, client, operation: undefined, asked: undefined, isRepeated });
     this.#step();
   }
 
@@ -166,7 +166,7 @@ export class Operations {
       if (step === ASK_LEADER) {
         pending.isRepeated ||= pending.operation !== undefined;
         pending.operation = undefined;
-        if (!pending.isOwn) {
+        if (pending.client === undefined) {
           this.#finish(pending, { askLeader: true });
           return;
         }
@@ -188,6 +188,9 @@ export class Operations {
     const { cluster } = this.#dependencies;
     const { role, isReady } = cluster.driver.status();
     if (pending.operation === undefined) {
+      // The operator may have gone on through another node, where a repeated removal would hit the member's successor.
+      if (pending.client?.isClosed === true)
+        return refused(pending.isRepeated ? 'unknown' : 'no-leader', 'the client has disconnected');
       if (role !== 'leader' || !isReady) return ASK_LEADER;
       const begun = begin(cluster, pending.op, { ...pending.args, isRepeated: pending.isRepeated });
       if ('ok' in begun) return begun;

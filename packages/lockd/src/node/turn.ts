@@ -98,7 +98,6 @@ function follow(node: NodeParts, condition: NodeCondition, reason: string | unde
   else if (condition !== 'serving') {
     // This node cannot serve clients any more. Disconnect them, or they would wait for answers that never come.
     node.gateway.disconnectAll(condition);
-    node.operations.onClientsGone();
     node.diskHandover.check();
   }
   // Disconnect from the peers. Otherwise, when an operator replaces this member, they could mistake this node for its

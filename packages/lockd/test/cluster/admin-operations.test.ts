@@ -122,9 +122,9 @@ beforeEach(() => {
   });
 });
 
-function ask(op: string, args: Readonly<Record<string, unknown>> = {}): { value: AdminAnswer | undefined } {
-  const box: { value: AdminAnswer | undefined } = { value: undefined };
-  operations.request(op, args, (answer) => {
+function ask(op: string, args: Readonly<Record<string, unknown>> = {}) {
+  const box = { value: undefined as AdminAnswer | undefined, isClosed: false };
+  operations.request(op, args, box, (answer) => {
     box.value = answer;
   });
   return box;
@@ -409,6 +409,26 @@ describe('admin operations on a follower', () => {
     expect(sent[1]).toMatchObject({ to: 'n3' });
     operations.onPayload(node('n3'), { type: 'admin-answer', id: idOf(1), json: '{"ok":true}' });
     expect(answer.value).toEqual({ ok: true });
+  });
+
+  test('a request whose client has left is not forwarded again, and its outcome is unknown', () => {
+    const request = ask('member-remove', { name: 'n3' });
+    request.isClosed = true;
+    clock.advance(50);
+    expect(request.value).toBeUndefined();
+    operations.onPeerDown(node('n2'));
+    cluster.leader = node('n3');
+    clock.advance(50);
+    expect([sent.length, request.value]).toMatchObject([1, { ok: false, reason: 'unknown' }]);
+  });
+
+  test('a request whose client has left while there was no leader is never forwarded', () => {
+    cluster.leader = undefined;
+    const request = ask('member-remove', { name: 'n3' });
+    request.isClosed = true;
+    cluster.leader = node('n2');
+    clock.advance(50);
+    expect([sent, request.value]).toMatchObject([[], { ok: false, reason: 'no-leader' }]);
   });
 
   test('a follower that receives a forwarded admin request tells the sender to retry with the leader', () => {

@@ -140,7 +140,7 @@ export class FixtureNode {
         givesLeaseGrace: () => fixture.givesLeaseGrace,
       },
       addresses: { clientAddressOf: (node) => (fixture.hidesAddresses ? undefined : node) },
-      operations: { request: (_op, _args, answer) => answer(fixture.answer) },
+      operations: { request: (_op, _args, _client, answer) => answer(fixture.answer) },
       broadcast: (message) => this.gateway.broadcast(message),
     });
     this.gateway = new Gateway({
