@@ -76,13 +76,13 @@ export class Operator {
     }
   }
 
-  /** Repeats a command until it succeeds. */
-  insist(op: string, args: { readonly name: string; readonly peer?: string }): Promise<void> {
+  /** Repeats a command until it succeeds, or `isFutile`. */
+  insist(op: string, args: { readonly name: string; readonly peer?: string }, isFutile?: () => boolean): Promise<void> {
     let repeated = false;
     const succeeds = async (): Promise<boolean> => {
       const answer = await this.ask(op, { ...args, repeated });
       repeated = true;
-      return answer?.ok === true;
+      return answer?.ok === true || isFutile?.() === true;
     };
     return this.until(`${op} ${args.name}`, succeeds, REPEAT_MS);
   }

@@ -171,7 +171,9 @@ export class Procedures {
     this.#begin('addition', [machine]);
     await this.#operator.add(machine);
     machine.start();
-    await this.#operator.insist('member-promote', { name });
+    // If a former machine has taken the name, the newcomer's log advises a replacement, which `#settle` performs.
+    const isNameTaken = (): boolean => [...site.stopped].some((old) => old.name === name && this.#isRegistered(old));
+    await this.#operator.insist('member-promote', { name }, isNameTaken);
     site.reviewFlags();
   }
 
