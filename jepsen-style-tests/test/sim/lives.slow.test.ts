@@ -21,6 +21,8 @@ test.for([
   ['no quorum is left before the next procedure', 300_718],
   ['a returned machine that it had to stop has taken its name back', 301_272],
   ['such a machine has taken the name of a learner', 500_305],
+  ['a removed machine boots again at once', 501_308],
+  ['a new client meets the cluster of an unfinished bootstrap', 501_592],
   ['an initial member lost its disk before it was registered', 300_970],
   ['a node still has the removal of an interrupted command', 401_295],
   ['the autopilot must replace an empty node that is connected', 400_947],

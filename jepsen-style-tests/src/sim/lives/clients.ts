@@ -12,6 +12,7 @@ export interface ClientContext extends LoneContext {
   /** The current value of `LOCKD_ENDPOINTS`. */
   readonly currentEndpoints: () => readonly string[];
   readonly allEndpoints: readonly string[];
+  readonly scrapStrays: () => boolean;
   readonly judge: Judge;
   readonly history: OneHistory;
   readonly jobs: JobBook;
@@ -37,8 +38,19 @@ export class AnchorClient extends LoneClient<ClientContext> {
   }
 
   protected override async run(process: SimulatedProcess): Promise<void> {
+    try {
+      await this.#hold(process);
+    } catch (error) {
+      // A new client refuses endpoints of two clusters. That is correct only while a stray runs.
+      const namesTwo = error instanceof LockdError && error.message.includes('belong to two clusters');
+      if (!namesTwo || !this.context.scrapStrays()) throw error;
+      await this.#hold(process);
+    }
+  }
+
+  async #hold(process: SimulatedProcess): Promise<void> {
     const { seed, world, judge, currentEndpoints, allEndpoints } = this.context;
-    // It is never restarted, so it lists every address that a member may get.
+    // It keeps its connection for the whole life, so it lists every address that a member may get.
     const endpoints = [...new Set([...currentEndpoints(), ...allEndpoints])];
     const context = { ...this.context, endpoints, ttlMs: ANCHOR_TTL_MS };
     const timeouts = { connectTimeout: ANCHOR_TTL_MS, requestTimeout: ANCHOR_TTL_MS };

@@ -62,8 +62,7 @@ export class Procedures {
     if (!hasBegun()) await operator.sleep(FOUND_AFTER_MS);
     if (!hasBegun() && site.hasQuorumWithout([])) {
       this.#context.counters.add('bootstrap with --found');
-      // These have begun a cluster of their own, and can never join the one that the others begin now.
-      const strays = [...site.absent].filter(({ hasSnapshot }) => hasSnapshot);
+      site.strays = [...site.absent].filter(({ hasSnapshot }) => hasSnapshot);
       site.subjects = [];
       const founder = this.#chance.pick(site.present);
       const { flags } = founder;
@@ -72,7 +71,7 @@ export class Procedures {
       });
       await operator.until('the first leader', () => site.leader?.service?.isServing === true);
       founder.flags = flags;
-      if (strays.length > 0) await this.#replace(strays);
+      if (site.strays.length > 0) await this.#replace(site.strays);
     }
     await this.#settle();
   }
@@ -259,7 +258,8 @@ export class Procedures {
       machine.isEnabled = false;
       machine.terminate();
     }
-    await this.#operator.until('the shutdown', () => machines.every(({ isUp }) => !isUp));
+    // A retired machine may have booted again before the operator looks.
+    await this.#operator.until('the shutdown', () => machines.every(({ isUp, isEnabled }) => !isUp || isEnabled));
   }
 
   async #restart(machines: readonly Machine[], whileStopped: () => void): Promise<void> {

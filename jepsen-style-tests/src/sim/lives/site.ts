@@ -21,6 +21,8 @@ export class Site {
   readonly retired: Set<Machine> = new Set();
   /** The retired machines that returned, and that the operator had to stop. One may have taken its name back. */
   readonly stopped: Set<Machine> = new Set();
+  /** The initial members that had begun a cluster of their own, before the others began one with `--found`. */
+  strays: readonly Machine[] = [];
   readonly #names: readonly NodeId[];
   readonly #founders: readonly NodeId[];
   readonly #context: MachineContext;
@@ -97,6 +99,13 @@ export class Site {
     this.retired.delete(machine);
     machine.isEnabled = false;
     machine.crash(false);
+  }
+
+  /** Scraps the strays that have booted again. Returns whether there were any. */
+  scrapStrays(): boolean {
+    const running = this.strays.filter((machine) => machine.isUp && this.retired.has(machine));
+    for (const machine of running) this.scrap(machine);
+    return running.length > 0;
   }
 
   /** Boots a retired machine with its old data and flags. */
