@@ -177,7 +177,7 @@ export class ListedFleet extends Fleet {
     }
   }
 
-  /** Follows that advice of `lockd init` only for an old disk that had returned before the list changed. */
+  /** Follows the advice to rename a directory only for an old disk that had returned before the list changed. */
   #renameStaleDirectory(): boolean {
     const stale = this.operator.staleDirectory;
     const machine = this.listed.find(

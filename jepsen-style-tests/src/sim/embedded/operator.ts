@@ -40,13 +40,18 @@ export class Operator {
     return this.#last !== undefined && this.#last.outcome === undefined;
   }
 
-  /** The machine whose data directory the last command has advised to rename, and the cluster in that directory. */
+  /** The machine whose data directory the last command or its instance advises to rename, and that directory's cluster. */
   get staleDirectory(): { readonly host: string; readonly clusterId: string } | undefined {
     const outcome = this.#last?.outcome;
     const message = outcome instanceof InitError ? outcome.message : '';
     const [, host, clusterId] =
       /^([^:]+):\d+ belongs to cluster ([\w-]+),.* rename its data directory/.exec(message) ?? [];
-    return host === undefined || clusterId === undefined ? undefined : { host, clusterId };
+    if (host !== undefined && clusterId !== undefined) return { host, clusterId };
+    for (const pod of this.#fleet.pods) {
+      const own = /no leader of cluster ([\w-]+), to which it belongs.* and rename /.exec(pod.reason ?? '')?.[1];
+      if (own !== undefined && own !== this.#fleet.clusterId) return { host: pod.host, clusterId: own };
+    }
+    return undefined;
   }
 
   /**
