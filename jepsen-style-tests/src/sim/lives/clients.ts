@@ -12,7 +12,7 @@ export interface ClientContext extends LoneContext {
   /** The current value of `LOCKD_ENDPOINTS`. */
   readonly currentEndpoints: () => readonly string[];
   readonly allEndpoints: readonly string[];
-  readonly scrapStrays: () => boolean;
+  readonly scrapRivalFounders: () => boolean;
   readonly judge: Judge;
   readonly history: OneHistory;
   readonly jobs: JobBook;
@@ -41,9 +41,9 @@ export class AnchorClient extends LoneClient<ClientContext> {
     try {
       await this.#hold(process);
     } catch (error) {
-      // A new client refuses endpoints of two clusters. That is correct only while a stray runs.
+      // A new client refuses endpoints of two clusters. That is correct only while a rival founder runs.
       const namesTwo = error instanceof LockdError && error.message.includes('belong to two clusters');
-      if (!namesTwo || !this.context.scrapStrays()) throw error;
+      if (!namesTwo || !this.context.scrapRivalFounders()) throw error;
       await this.#hold(process);
     }
   }

@@ -62,7 +62,7 @@ export class Procedures {
     if (!hasBegun()) await operator.sleep(FOUND_AFTER_MS);
     if (!hasBegun() && site.hasQuorumWithout([])) {
       this.#context.counters.add('bootstrap with --found');
-      site.strays = [...site.absent].filter(({ hasSnapshot }) => hasSnapshot);
+      site.rivalFounders = [...site.absent].filter(({ hasSnapshot }) => hasSnapshot);
       site.subjects = [];
       const founder = this.#chance.pick(site.present);
       const { flags } = founder;
@@ -71,7 +71,7 @@ export class Procedures {
       });
       await operator.until('the first leader', () => site.leader?.service?.isServing === true);
       founder.flags = flags;
-      if (site.strays.length > 0) await this.#replace(site.strays);
+      if (site.rivalFounders.length > 0) await this.#replace(site.rivalFounders);
     }
     await this.#settle();
   }
@@ -258,7 +258,7 @@ export class Procedures {
       machine.isEnabled = false;
       machine.terminate();
     }
-    // A retired machine may have booted again before the operator looks.
+    // A retired machine may have booted again between two checks.
     await this.#operator.until('the shutdown', () => machines.every(({ isUp, isEnabled }) => !isUp || isEnabled));
   }
 
@@ -280,20 +280,20 @@ export class Procedures {
   async #settle(): Promise<void> {
     const site = this.#site;
     for (;;) {
-      await this.#operator.until('a healthy cluster', () => this.#isHealthy() || this.#usurper() !== undefined);
-      const usurper = this.#usurper();
-      if (usurper === undefined) return;
+      await this.#operator.until('a healthy cluster', () => this.#isHealthy() || this.#rejoinedMachine() !== undefined);
+      const rejoined = this.#rejoinedMachine();
+      if (rejoined === undefined) return;
       this.#context.counters.add('retired machine rejoined');
-      this.#operator.log('performs', `second removal of ${usurper.label}`);
-      await this.#operator.insist('member-remove', { name: usurper.name });
-      site.scrap(usurper);
-      const successor = site.members.find(({ name }) => name === usurper.name);
+      this.#operator.log('performs', `second removal of ${rejoined.label}`);
+      await this.#operator.insist('member-remove', { name: rejoined.name });
+      site.scrap(rejoined);
+      const successor = site.members.find(({ name }) => name === rejoined.name);
       if (successor !== undefined) await this.#operator.replace(successor);
     }
   }
 
   /** A retired machine that has returned, and is registered under its name. */
-  #usurper(): Machine | undefined {
+  #rejoinedMachine(): Machine | undefined {
     const { retired, stopped } = this.#site;
     return [...[...retired].filter(({ isUp }) => isUp), ...stopped].find((machine) => this.#isRegistered(machine));
   }

@@ -123,7 +123,7 @@ class Life implements Run {
       history: new OneHistory(world, counters, TTL_MS),
       jobs: new JobBook(),
       currentEndpoints: () => site.members.map(({ host }) => clientUrlOf(host)),
-      scrapStrays: () => site.scrapStrays(),
+      scrapRivalFounders: () => site.scrapRivalFounders(),
       allEndpoints: HOSTS.map(clientUrlOf),
     };
     this.#anchor = new AnchorClient('c0', clients);

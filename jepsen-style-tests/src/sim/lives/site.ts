@@ -22,7 +22,7 @@ export class Site {
   /** The retired machines that returned, and that the operator had to stop. One may have taken its name back. */
   readonly stopped: Set<Machine> = new Set();
   /** The initial members that had begun a cluster of their own, before the others began one with `--found`. */
-  strays: readonly Machine[] = [];
+  rivalFounders: readonly Machine[] = [];
   readonly #names: readonly NodeId[];
   readonly #founders: readonly NodeId[];
   readonly #context: MachineContext;
@@ -101,9 +101,9 @@ export class Site {
     machine.crash(false);
   }
 
-  /** Scraps the strays that have booted again. Returns whether there were any. */
-  scrapStrays(): boolean {
-    const running = this.strays.filter((machine) => machine.isUp && this.retired.has(machine));
+  /** Scraps the rival founders that have booted again. Returns whether there were any. */
+  scrapRivalFounders(): boolean {
+    const running = this.rivalFounders.filter((machine) => machine.isUp && this.retired.has(machine));
     for (const machine of running) this.scrap(machine);
     return running.length > 0;
   }
