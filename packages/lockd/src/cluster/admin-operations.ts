@@ -38,7 +38,7 @@ interface AskAgain {
   readonly askLeader: true;
 }
 
-interface Client {
+interface ClientConnection {
   readonly isClosed: boolean;
 }
 
@@ -49,7 +49,7 @@ interface Pending {
   readonly deadlineMs: number;
   readonly answer: (answer: AdminAnswer | AskAgain) => void;
   /** Undefined if the request came from another node. Only a client's requests are forwarded to the leader. */
-  readonly client: Client | undefined;
+  readonly connection: ClientConnection | undefined;
   operation: Operation | undefined;
   /** The leader that the request was forwarded to, and the ID of the forwarded message. */
   asked: { readonly leader: NodeId; readonly id: number } | undefined;
@@ -71,10 +71,10 @@ export class Operations {
   }
 
   /** Handles a request from a client of this node. Calls `answer` once. */
-  request(op: string, args: Arguments, client: Client, answer: (answer: AdminAnswer) => void): void {
+  request(op: string, args: Arguments, connection: ClientConnection, answer: (answer: AdminAnswer) => void): void {
     const backup = this.#dependencies.backups.request(op, args);
     if (backup !== undefined) void backup.then(answer);
-    else this.#add(op, args, (result) => answer(result as AdminAnswer), client);
+    else this.#add(op, args, (result) => answer(result as AdminAnswer), connection);
   }
 
   onPayload(from: NodeId, payload: Extract<GatewayPayload, { readonly json: string }>): void {
@@ -120,7 +120,7 @@ export class Operations {
     op: string,
     given: Arguments,
     answer: (answer: AdminAnswer | AskAgain) => void,
-    client: Client | undefined,
+    connection: ClientConnection | undefined,
   ): void {
     if (this.#pending.length >= OPERATION_LIMITS.maxPending) {
       answer(
@@ -142,7 +142,16 @@ export class Operations {
     const deadlineMs = clock.nowMs() + OPERATION_LIMITS.timeoutMs;
     const args = known(given);
     const isRepeated = given['repeated'] === true;
-    this.#pending.push({ op, args, deadlineMs, answer, client, operation: undefined, asked: undefined, isRepeated });
+    this.#pending.push({
+      op,
+      args,
+      deadlineMs,
+      answer,
+      connection,
+      operation: undefined,
+      asked: undefined,
+      isRepeated,
+    });
     this.#step();
   }
 
@@ -166,7 +175,7 @@ export class Operations {
       if (step === ASK_LEADER) {
         pending.isRepeated ||= pending.operation !== undefined;
         pending.operation = undefined;
-        if (pending.client === undefined) {
+        if (pending.connection === undefined) {
           this.#finish(pending, { askLeader: true });
           return;
         }
@@ -189,7 +198,7 @@ export class Operations {
     const { role, isReady } = cluster.driver.status();
     if (pending.operation === undefined) {
       // The operator may have gone on through another node, where a repeated removal would hit the member's successor.
-      if (pending.client?.isClosed === true)
+      if (pending.connection?.isClosed === true)
         return refused(pending.isRepeated ? 'unknown' : 'no-leader', 'the client has disconnected');
       if (role !== 'leader' || !isReady) return ASK_LEADER;
       const begun = begin(cluster, pending.op, { ...pending.args, isRepeated: pending.isRepeated });
