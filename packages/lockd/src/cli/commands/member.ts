@@ -132,7 +132,7 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
     if (typeof member?.peer === 'string' && (advertised ?? member.peer) === member.peer) {
       await askCluster(settings, 'member-add', { name, peer: member.peer, client: member.client });
       if (advertised === undefined)
-        message += `. Its address is ${shownAddress(member.peer)} again. If it has moved with its data, run: lockd member add ${name} --peer ${shownAddress(peer)}`;
+        message += `. This command has restored its address, ${shownAddress(member.peer)}. If the node has moved with its data, run: lockd member add ${name} --peer ${shownAddress(peer)}`;
     }
     return conclude(settings, { ok: false, reason: 'old-directory', message, name }, '');
   }

@@ -104,7 +104,8 @@ test.each([
     before: [OLD],
     after: OLD,
     code: 1,
-    words: 'Its address is old:7201 again. If it has moved with its data, run: lockd member add n3 --peer new:7201',
+    words:
+      'This command has restored its address, old:7201. If the node has moved with its data, run: lockd member add n3 --peer new:7201',
   },
 ])('lockd member replace claims no new data directory if $when', async ({ before, after, code, words }) => {
   const [port] = (await freePorts(1)) as [number];
