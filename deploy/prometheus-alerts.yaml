@@ -100,7 +100,7 @@ groups:
           summary: "The leader of {{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }} changes often"
           description: The logs give the reason for each change. If machines or links stall, raise --election-timeout.
 
-  # The conditions that lockd status and the dashboard show. Nodes export them from version 0.4.0 on.
+  # The conditions that lockd status and the dashboard show.
   - name: lockd-conditions
     rules:
       - alert: LockdRefusesLocks
