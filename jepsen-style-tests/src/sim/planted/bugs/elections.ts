@@ -64,6 +64,6 @@ export const ELECTIONS_BUGS: readonly PlantedBug[] = [
           "return (this.count ?? 0) * 2 > configuration.voters.length ? 'won' : quorumVote(configuration, (node) => this.#votes.get(node));",
       },
     ],
-    shownBy: { world: 'raft', seed: 10 },
+    shownBy: { world: 'raft', seed: 137 },
   },
 ];
