@@ -1,7 +1,8 @@
 /** A test that would fail if a guarantee were false ends its title with that guarantee's tag. */
 import { expect, test } from 'vitest';
-import { filesTesting } from '../scripts/lib/guarantees.mjs';
+import { filesTesting, sectionsOf } from '../scripts/lib/guarantees.mjs';
 import { readRepository } from './architecture/repository.ts';
+import { type Outline, outlineOf } from './architecture/source-file.ts';
 import { full } from './setup/selection.ts';
 
 const repository = readRepository();
@@ -40,17 +41,52 @@ test('the safety argument has a section for each guarantee', () => {
   expect(guarantees.filter(({ number, heading }) => !sections.includes(`## ${number}. ${heading}`))).toEqual([]);
 });
 
-test('each assumption of the safety argument names existing code, and a test that every commit runs', () => {
-  const pathOf = (name: string): string => (repository.has(name) ? name : `packages/${name}`);
-  const has = (name: string, text: string): boolean => repository.get(pathOf(name))?.includes(text) === true;
-  const isTrue = (row: string): boolean => {
-    const cells = / \| `(.+?)` in `(.+?)` \| "(.+)" in `(.+?)` \|$/.exec(row);
-    const [, code = '', source = '', title = '', check = ''] = cells ?? [];
-    return has(source, code) && has(check, title) && !full.includes(pathOf(check));
-  };
-  const rows = argument.split('\n').filter((line) => /^\| (?!Assumption \||---)/.test(line));
-  expect(rows.length).toBeGreaterThan(guarantees.length);
-  expect(rows.filter((row) => !isTrue(row))).toEqual([]);
+interface Assumption {
+  readonly assumption: string;
+  readonly code: readonly [name: string, path: string];
+  readonly test: readonly [partOfTitle: string, path: string];
+}
+
+/** What each part of the argument assumes of the code, by the heading of that part. */
+const assumptions = JSON.parse(repository.get('test/assumptions.json') ?? '') as Record<string, readonly Assumption[]>;
+
+test('the assumptions belong to headings of the safety argument, and each guarantee has some', () => {
+  const headings = sectionsOf(argument).flatMap((section) => section.headings);
+  expect(Object.keys(assumptions)).toEqual(headings.filter((heading) => heading in assumptions));
+  expect(guarantees.filter(({ number, heading }) => !assumptions[`${number}. ${heading}`]?.length)).toEqual([]);
+});
+
+const outlines = new Map<string, Outline>();
+
+function outline(path: string): Outline {
+  const found = outlines.get(path) ?? outlineOf(path, repository.get(path) ?? '');
+  outlines.set(path, found);
+  return found;
+}
+
+test.each(Object.entries(assumptions))(
+  'each assumption of "%s" names a declaration, and one test that every commit runs',
+  (_, rows) => {
+    const problems: string[] = [];
+    for (const row of rows) {
+      const [name, source] = row.code;
+      const [title, check] = row.test;
+      const matches = outline(check).titles.filter((whole) => whole.includes(title)).length;
+      if (!outline(source).declarations.includes(name)) problems.push(`${source} does not declare ${name}`);
+      if (matches !== 1) problems.push(`${matches} titles in ${check} contain "${title}"`);
+      if (full.includes(check)) problems.push(`only a full run has ${check}`);
+    }
+    expect(problems).toEqual([]);
+  },
+);
+
+test.each([
+  ["const A: B = 1; function f() { const local = g(); } test('one', () => {});", ['A', 'f'], ['one']],
+  ["class C { #m() {} } test.each([['one', 'two']])('%s', () => {});", ['C', '#m'], ['one']],
+  ["// function f() {} test('one', () => {});", [], []],
+  ["describe('all', { tags: 'full' }, () => test('one', () => {})); test.skip('two', () => {});", [], []],
+])('in %j, an assumption can name the declarations %j and the titles %j', (text, declarations, titles) => {
+  expect(outlineOf('a.ts', text)).toEqual({ declarations, titles });
 });
 
 test('the list `full` names only files that exist', () => {

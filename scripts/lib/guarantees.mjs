@@ -14,3 +14,18 @@ export function filesTesting(number, files) {
     .filter(([path, text]) => /\.test\.(?:ts|mjs)$/.test(path) && title.test(text))
     .map(([path]) => path);
 }
+
+/** Returns the sections of the safety argument, each with its anchor, and with its own heading and those below it. */
+export function sectionsOf(page) {
+  return page
+    .split(/^(?=## )/m)
+    .slice(1)
+    .map((text) => {
+      const headings = [...text.matchAll(/^#{2,3} (.*)$/gm)].map(([, heading]) => heading);
+      const anchor = headings[0]
+        .toLowerCase()
+        .replaceAll(/[^\w -]/g, '')
+        .replaceAll(' ', '-');
+      return { anchor, headings };
+    });
+}

@@ -24,6 +24,7 @@ export interface Import {
 interface SyntaxNode {
   readonly type: string;
   readonly start: number;
+  readonly end: number;
   readonly [field: string]: unknown;
 }
 
@@ -78,8 +79,55 @@ function importedNames(node: SyntaxNode): string[] {
   });
 }
 
-function walk(node: SyntaxNode, visit: (node: SyntaxNode) => void): void {
-  visit(node);
+/** What a module declares, and the titles of its tests. */
+export interface Outline {
+  /** Functions, classes, their members and top-level variables, but no local variables. */
+  readonly declarations: readonly string[];
+  /** Omits the tests that are skipped or tagged `full`. */
+  readonly titles: readonly string[];
+}
+
+export function outlineOf(path: string, text: string): Outline {
+  const declarations: string[] = [];
+  const titles: string[] = [];
+  const sourceOf = (node: unknown): string => (isNode(node) ? text.slice(node.start, node.end) : '');
+  const declare = (node: SyntaxNode): void => {
+    declarations.push(/^[#\w]*/.exec(sourceOf(node['id'] ?? node['key']))?.[0] ?? '');
+  };
+  const addTitle = (node: SyntaxNode | undefined): void => {
+    const title = node?.type === 'TemplateLiteral' ? sourceOf(node) : node?.['value'];
+    if (typeof title === 'string') titles.push(title);
+  };
+  const visit = (node: SyntaxNode): 'skip' | undefined => {
+    const { type, value, callee } = node;
+    const isMember = type === 'Property' && isNode(value) && /(?:Function|Object)Expression$/.test(value.type);
+    if (isMember || /^(?:(?:Function|Class)Declaration|(?:Method|Property)Definition)$/.test(type)) declare(node);
+    if (type !== 'CallExpression' || !/^(?:test|it|describe)\b/.test(sourceOf(callee))) return undefined;
+    const [title, options] = childrenOf(node, 'arguments');
+    const isFull = options?.type === 'ObjectExpression' && sourceOf(options).includes("'full'");
+    if (isFull || /^\w+\.(?:skip|todo|fails)\b/.test(sourceOf(callee))) return 'skip';
+    // With this title, `test.each` takes each title from the first column of its table.
+    if (title?.['value'] === '%s') {
+      const [table] = childrenOf(callee, 'arguments');
+      for (const row of childrenOf(table, 'elements')) addTitle(childrenOf(row, 'elements')[0]);
+    } else addTitle(title);
+    return undefined;
+  };
+  for (const statement of parseSync(path, text).program.body as unknown as readonly SyntaxNode[]) {
+    for (const variable of childrenOf(statement['declaration'] ?? statement, 'declarations')) declare(variable);
+    walk(statement, visit);
+  }
+  return { declarations, titles };
+}
+
+function childrenOf(node: unknown, field: string): SyntaxNode[] {
+  const children = isNode(node) ? node[field] : undefined;
+  return Array.isArray(children) ? children.filter(isNode) : [];
+}
+
+/** Visits a node and its descendants, except those below a node for which `visit` returns `'skip'`. */
+function walk(node: SyntaxNode, visit: (node: SyntaxNode) => unknown): void {
+  if (visit(node) === 'skip') return;
   for (const value of Object.values(node)) {
     for (const child of Array.isArray(value) ? value : [value]) if (isNode(child)) walk(child, visit);
   }
