@@ -11,7 +11,7 @@ export function printFailure(
 ): void {
   const { failure, seed, steps, nodes } = result;
   if (failure === undefined) return;
-  if (!failure.isForeseen) print(failure.stack);
+  if (!failure.isViolation) print(failure.stack);
   const planted = how.planted === undefined ? '' : ` --planted ${how.planted}`;
   print(`FAIL ${failure.message}`);
   print(`  seed=${seed}  commit=${commit()}  step=${steps}  nodes=${nodes}`);

@@ -23,7 +23,7 @@ export async function reportShrunk(
     throw new Error(`the shrunk run is another one when it is run again: ${JSON.stringify(shrunk.request)}`);
   for (const line of outline.lines(again.failure?.message)) print(line);
   const sizes: readonly (readonly [string, (result: SimulationResult) => string | number])[] = [
-    ['faults', ({ strikes }) => strikes.length],
+    ['faults', ({ injectedFaults }) => injectedFaults.length],
     ['simulated seconds', ({ simulatedMs }) => simulatedMs / 1000],
     ['nodes', ({ nodes }) => nodes],
     ['clients', ({ clients }) => clients],

@@ -79,7 +79,7 @@ class Search {
   }
 
   get #faultNames(): readonly string[] {
-    return this.#result.strikes.map(({ name }) => name);
+    return this.#result.injectedFaults.map(({ name }) => name);
   }
 
   /** Tries to keep only the last few faults, because a violation usually depends on those. */
@@ -112,9 +112,9 @@ class Search {
 
   async #lessNoise(): Promise<void> {
     const calm = this.#limits.calm ?? [];
-    const restless = this.#result.restless.filter((part) => !calm.includes(part));
-    if (restless.length === 0 || (await this.#fails({ calm: [...calm, ...restless] }))) return;
-    for (const part of restless) await this.#fails({ calm: [...(this.#limits.calm ?? []), part] });
+    const noise = this.#result.noise.filter((part) => !calm.includes(part));
+    if (noise.length === 0 || (await this.#fails({ calm: [...calm, ...noise] }))) return;
+    for (const part of noise) await this.#fails({ calm: [...(this.#limits.calm ?? []), part] });
   }
 
   async #fewerNodes(): Promise<void> {
@@ -163,8 +163,8 @@ class Search {
  */
 function kindOf(failure: Failure | undefined): string {
   if (failure === undefined) return 'none';
-  const { promise, message, isForeseen } = failure;
+  const { promise, message, isViolation } = failure;
   const text = message.replaceAll(/\d+/g, '#');
-  if (!isForeseen) return text;
+  if (!isViolation) return text;
   return [promise, ...text.slice(promise.length).split(' ').slice(1, 4)].join(' ');
 }

@@ -12,7 +12,7 @@ export interface Limits {
   /** The highest number of clients. */
   readonly clients?: number | undefined;
   /**
-   * The sources of background noise, such as message loss, to disable (`--calm`). `SimulationResult.restless` has the
+   * The sources of background noise, such as message loss, to disable (`--calm`). `SimulationResult.noise` has the
    * names.
    */
   readonly calm?: readonly string[] | undefined;
@@ -53,7 +53,7 @@ export interface Failure {
    * Whether a check found the failure. Otherwise it is an error of the code or of the simulator, and `stack` shows
    * where.
    */
-  readonly isForeseen: boolean;
+  readonly isViolation: boolean;
   readonly message: string;
   readonly stack: string;
   /** The last events in words, the oldest first. */
@@ -72,9 +72,9 @@ export interface SimulationResult {
   readonly traceHash: string;
   readonly counts: Readonly<Record<string, number>>;
   /** The faults that happened, in order. */
-  readonly strikes: readonly InjectedFault[];
+  readonly injectedFaults: readonly InjectedFault[];
   /** The sources of background noise that were active in this run. */
-  readonly restless: readonly string[];
+  readonly noise: readonly string[];
   readonly failure: Failure | undefined;
 }
 

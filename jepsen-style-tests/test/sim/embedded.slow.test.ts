@@ -52,7 +52,7 @@ test('the corruption check replaces a member that a cloned voter had elected bes
   let twins = 0;
   // The two leaders have the same term in most of the runs.
   for (const seed of [1, 2, 3]) {
-    const result = await runOnce({ seed }, undefined, { nodes: 3, clients: 1, restless: [] }, (parts) =>
+    const result = await runOnce({ seed }, undefined, { nodes: 3, clients: 1, noise: [] }, (parts) =>
       runOf({ seed }, new Fleet(seed, parts), BEGINNINGS, { scenario }, 1),
     );
     expect(result.failure?.message).toBeUndefined();
@@ -92,7 +92,7 @@ test('a partitioned embedded instance gets locks again after its cluster was rep
     await fleet.expectGrants([absent, newcomer]);
   }
   const request = { seed: 1 };
-  const result = await runOnce(request, undefined, { nodes: 3, clients: 1, restless: [] }, (parts) =>
+  const result = await runOnce(request, undefined, { nodes: 3, clients: 1, noise: [] }, (parts) =>
     runOf(request, new Fleet(request.seed, parts), BEGINNINGS, { twice: { instances: 3, mayLoseLocks: true, run } }, 1),
   );
   expect(result.failure?.message).toBeUndefined();
@@ -107,7 +107,7 @@ test('without minVoters, the check that any two of three machines grant fails', 
   let failure: string | undefined;
   // The lost machine is the only voter in some of the runs.
   for (let seed = 1; seed <= 40 && failure === undefined; seed++) {
-    const result = await runOnce({ seed }, undefined, { nodes: 3, clients: 1, restless: [] }, (parts) =>
+    const result = await runOnce({ seed }, undefined, { nodes: 3, clients: 1, noise: [] }, (parts) =>
       runOf({ seed }, new Fleet(seed, parts), BEGINNINGS, { scenario }, 1),
     );
     failure = result.failure?.message;

@@ -26,7 +26,7 @@ function simulate(
   Subject: typeof Fleet,
   run: (fleet: Fleet) => Promise<void>,
 ): Promise<SimulationResult> {
-  return runOnce({ seed }, undefined, { nodes: 3, clients: 1, restless: [] }, (parts) =>
+  return runOnce({ seed }, undefined, { nodes: 3, clients: 1, noise: [] }, (parts) =>
     runOf({ seed }, new Subject(seed, parts), BEGINNINGS, { only: { run } }, 1),
   );
 }

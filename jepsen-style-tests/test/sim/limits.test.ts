@@ -29,9 +29,9 @@ describe('limits that reduce a simulated run', { tags: 'thorough' }, () => {
     expect(Number(name)).toBeGreaterThan(1);
     // Disable all background noise, but keep the spare machines. Otherwise the fault would have fewer nodes to choose
     // from, and would pick other targets.
-    const calm = whole.result.restless.filter((part) => part !== 'spares');
+    const calm = whole.result.noise.filter((part) => part !== 'spares');
     const { result, faults } = await runWith({ only: [name], clients: 1, calm, gapMs: 2_000 });
-    expect(result.strikes.map((strike) => strike.name)).toEqual([name]);
+    expect(result.injectedFaults.map((fault) => fault.name)).toEqual([name]);
     expect(faults.slice(0, 2)).toEqual(whole.faults.slice(at, at + 2));
     expect(result).toMatchObject({ clients: 1, failure: undefined });
   });
@@ -43,7 +43,7 @@ describe('limits that reduce a simulated run', { tags: 'thorough' }, () => {
 
   test('the simulator’s untilMs option stops fault injection early, and the run continues to check that the cluster recovers', async () => {
     const { result } = await runWith({ only: [], untilMs: 5_000 });
-    expect(result).toMatchObject({ strikes: [], faultsEndedMs: 5_000, failure: undefined });
+    expect(result).toMatchObject({ injectedFaults: [], faultsEndedMs: 5_000, failure: undefined });
     expect(result.simulatedMs).toBeGreaterThan(5_000);
     expect(result.simulatedMs).toBeLessThan(30_000);
   });
@@ -60,9 +60,9 @@ describe('limits that reduce a simulated run', { tags: 'thorough' }, () => {
  * Returns the IDs of all faults in a run. It includes faults that found no target, because they drew random numbers
  * too.
  */
-function drawnNames({ strikes }: SimulationResult): string[] {
+function drawnNames({ injectedFaults }: SimulationResult): string[] {
   const numbers = Array.from({ length: 1_000 }, (_, position) => String(position + 1));
-  return [...numbers, ...strikes.map(({ name }) => name)];
+  return [...numbers, ...injectedFaults.map(({ name }) => name)];
 }
 
 test('a random number generator derived from another is unaffected by numbers drawn from its parent or its siblings', () => {

@@ -6,9 +6,9 @@ test.for([1, 2, 3, 4])(
   "a standalone cluster keeps its locks and finishes the manual's procedures, with one to three faults at their steps (seed %d)",
   { timeout: 240_000 },
   async (seed) => {
-    const { failure, strikes, counts } = await simulateLives({ seed, world: 'lives' });
+    const { failure, injectedFaults, counts } = await simulateLives({ seed, world: 'lives' });
     expect(failure).toBeUndefined();
-    expect([1, 2, 3]).toContain(strikes.length);
+    expect([1, 2, 3]).toContain(injectedFaults.length);
     expect(counts['lock granted']).toBeGreaterThan(0);
   },
 );

@@ -18,7 +18,7 @@ export function simulateEmbedded(request: SimulationRequest, print?: Print): Pro
   const isUpgrade = faults.length === 0 ? seed % 10 === 3 : faults.some((name) => name in UPGRADE_BEGINNINGS);
   const isLarge = faults.some((name) => name in LARGE_FLEET_SCENARIOS);
   const scenarios = isLarge ? { ...SCENARIOS, ...LARGE_FLEET_SCENARIOS } : SCENARIOS;
-  return runOnce(request, print, { nodes: 3, clients: 1, restless: [] }, (parts) =>
+  return runOnce(request, print, { nodes: 3, clients: 1, noise: [] }, (parts) =>
     isListed
       ? runOf(request, new ListedFleet(seed, parts), LISTED_BEGINNINGS, LISTED_SCENARIOS, 2)
       : runOf(request, new Fleet(seed, parts), isUpgrade ? UPGRADE_BEGINNINGS : BEGINNINGS, scenarios, 2),
@@ -46,7 +46,7 @@ export function runOf<Subject extends Fleet>(
     counters.add(`fault: ${name}`);
   };
   return {
-    strikes: [],
+    injectedFaults: [],
     async chaos() {
       const [name, begin] = chance.pick(choices(beginnings));
       announce(name);

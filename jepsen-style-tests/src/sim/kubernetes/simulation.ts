@@ -8,7 +8,7 @@ import { BEGINNINGS, SCENARIOS } from './scenarios.ts';
 export function simulateKubernetes(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
   // Creating a cluster takes long, so most runs have time for only one scenario.
   const count = request.seed % 4 === 0 ? 2 : 1;
-  return runOnce(request, print, { nodes: 3, clients: 1, restless: [] }, (parts) =>
+  return runOnce(request, print, { nodes: 3, clients: 1, noise: [] }, (parts) =>
     runOf(request, new Deployment(request.seed, parts), BEGINNINGS, SCENARIOS, count),
   );
 }

@@ -64,7 +64,7 @@ export function simulateLives(request: SimulationRequest, print?: Print): Promis
     hasSmallAppends: chance.oneIn(2),
   };
   const profile = limited(drawn, NOISE, request);
-  const drawing = { ...profile, restless: activeNoise(profile, NOISE) };
+  const drawing = { ...profile, noise: activeNoise(profile, NOISE) };
   return runOnce(request, print, drawing, (parts) => new Life(seed, parts, profile, limits));
 }
 
@@ -130,7 +130,7 @@ class Life implements Run {
     this.#workers = Array.from({ length: profile.clients }, (_, at) => new WorkerClient(`c${at + 1}`, clients));
   }
 
-  get strikes(): readonly InjectedFault[] {
+  get injectedFaults(): readonly InjectedFault[] {
     return this.#injector.cameAbout;
   }
 

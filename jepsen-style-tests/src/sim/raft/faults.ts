@@ -71,7 +71,7 @@ export class Faults {
   }
 
   /** The injected faults, in order. */
-  get strikes(): readonly InjectedFault[] {
+  get injectedFaults(): readonly InjectedFault[] {
     return this.#cluster.cameAbout;
   }
 

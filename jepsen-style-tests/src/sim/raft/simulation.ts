@@ -25,8 +25,8 @@ export function simulateRaft(request: SimulationRequest, print?: Print): Promise
   const { seed, limits = {} } = request;
   const profile = limited(drawProfile(Chance.of(seed, 'profile'), FAULTS, request.nodes), RAFT_NOISE, request);
   // Determine the background noise before the run, because faults modify the profile's network settings.
-  const restless = activeNoise(profile, RAFT_NOISE);
-  return runOnce(request, print, { ...profile, restless }, (parts) => new RaftSimulation(seed, parts, profile, limits));
+  const noise = activeNoise(profile, RAFT_NOISE);
+  return runOnce(request, print, { ...profile, noise }, (parts) => new RaftSimulation(seed, parts, profile, limits));
 }
 
 class RaftSimulation implements Run {
@@ -86,8 +86,8 @@ class RaftSimulation implements Run {
   }
 
   /** The injected faults, in order. */
-  get strikes(): readonly InjectedFault[] {
-    return this.#faults.strikes;
+  get injectedFaults(): readonly InjectedFault[] {
+    return this.#faults.injectedFaults;
   }
 
   abandon(): void {}

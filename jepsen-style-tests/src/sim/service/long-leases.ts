@@ -49,13 +49,13 @@ interface Lease {
 export function simulateLongLeases(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
   const drawn = drawServiceProfile(request.seed, [], request.nodes ?? 3);
   const profile = { ...drawn, smallBounds: [], streams: { ...drawn.streams, retransmitPerMille: 0 } };
-  const drawing = { nodes: profile.nodes, clients: 1, restless: [] };
+  const drawing = { nodes: profile.nodes, clients: 1, noise: [] };
   return runOnce(request, print, drawing, (parts) => new LongLeases(request.seed, parts, profile));
 }
 
 class LongLeases implements Run {
   /** Shrinking cannot omit the faults of this run. */
-  readonly strikes: readonly InjectedFault[] = [];
+  readonly injectedFaults: readonly InjectedFault[] = [];
   readonly #context: NodeContext;
   readonly #chance: Chance;
   readonly #nodes: readonly ServiceNode[];

@@ -118,7 +118,7 @@ export class ServiceNemesis {
   }
 
   /** The injected faults, in order. */
-  get strikes(): readonly InjectedFault[] {
+  get injectedFaults(): readonly InjectedFault[] {
     return this.#cluster.cameAbout;
   }
 

@@ -58,13 +58,8 @@ export function simulateService(request: SimulationRequest, print?: Print): Prom
   const { seed, limits = {} } = request;
   const drawn = drawServiceProfile(seed, SERVICE_FAULTS, request.nodes);
   const profile = limited(drawn, SERVICE_NOISE, request);
-  const restless = activeNoise(profile, SERVICE_NOISE);
-  return runOnce(
-    request,
-    print,
-    { ...profile, restless },
-    (parts) => new ServiceSimulation(seed, parts, profile, limits),
-  );
+  const noise = activeNoise(profile, SERVICE_NOISE);
+  return runOnce(request, print, { ...profile, noise }, (parts) => new ServiceSimulation(seed, parts, profile, limits));
 }
 
 class ServiceSimulation implements Run {
@@ -210,8 +205,8 @@ class ServiceSimulation implements Run {
       await this.#world.run(this.#world.nowUs + RECOVERY_PHASE_US);
   }
 
-  get strikes(): readonly InjectedFault[] {
-    return this.#nemesis.strikes;
+  get injectedFaults(): readonly InjectedFault[] {
+    return this.#nemesis.injectedFaults;
   }
 
   async conclude(): Promise<void> {
@@ -338,7 +333,7 @@ class ServiceSimulation implements Run {
     this.#collector.completeThefts();
     const { lines } = this.#collector;
     const { ttlMs } = this.#profile;
-    const areCorrected = this.strikes.some(({ what }) => what === CLOCKS_CORRECTED);
+    const areCorrected = this.injectedFaults.some(({ what }) => what === CLOCKS_CORRECTED);
     const driftPpm = areCorrected ? CORRECTION_PPM : this.#profile.driftPpm;
     for (const [at, line] of lines.entries()) lines[at] = relaxed(line, driftPpm, 2 * ttlMs * 1e6);
     this.#counters.add('beliefs checked', this.#beliefs.checked);
@@ -351,7 +346,7 @@ class ServiceSimulation implements Run {
         ttlNs: ttlMs * 1e6,
         leadersSinceNs: this.#leadersSinceNs,
         exemptions: [
-          ...this.strikes
+          ...this.injectedFaults
             .filter(({ what }) => what !== CLOCKS_CORRECTED && what !== LEADER_LIMITED)
             .map(({ atUs }) => ({ fromNs: 1000 * atUs, toNs: 1000 * (atUs + LONGEST_FAULT_US) })),
           { fromNs: this.#healedNs, toNs: this.#healedNs + 1000 * RECOVERY_PHASE_US },

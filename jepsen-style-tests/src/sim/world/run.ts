@@ -18,7 +18,7 @@ export interface RunParts {
 /** The phases of one simulated run. */
 export interface Run {
   /** The faults that have happened so far. It is always the same list, which grows. */
-  readonly strikes: readonly InjectedFault[];
+  readonly injectedFaults: readonly InjectedFault[];
   /** The fault phase: clients work while faults are injected. */
   chaos(untilUs: number): Promise<void>;
   /** Heals a quorum, and checks that the cluster recovers. Throws a Violation if a guarantee is violated. */
@@ -32,14 +32,14 @@ export interface Drawing {
   readonly nodes: number;
   readonly clients: number;
   /** The sources of background noise that are active in this run. */
-  readonly restless: readonly string[];
+  readonly noise: readonly string[];
 }
 
 /** Runs one simulation. A failure is returned in the result instead of being thrown. */
 export async function runOnce(
   { seed, limits = {} }: SimulationRequest,
   print: Print | undefined,
-  { nodes, clients, restless }: Drawing,
+  { nodes, clients, noise }: Drawing,
   begin: (parts: RunParts) => Run,
 ): Promise<SimulationResult> {
   const world = new World();
@@ -72,8 +72,8 @@ export async function runOnce(
     faultsEndedMs,
     traceHash: trace.hash(),
     counts: counters.all(),
-    strikes: run?.strikes ?? [],
-    restless,
+    injectedFaults: run?.injectedFaults ?? [],
+    noise,
     failure,
   };
 }
@@ -85,11 +85,11 @@ function describe(error: unknown, trace: Trace): Failure {
       : error instanceof InvariantViolation
         ? "the code's own invariant"
         : 'no unexpected error';
-  const isForeseen = error instanceof Violation;
+  const isViolation = error instanceof Violation;
   return {
     promise,
-    isForeseen,
-    message: isForeseen ? error.message : `${promise}: ${String(error)}`,
+    isViolation,
+    message: isViolation ? error.message : `${promise}: ${String(error)}`,
     stack: error instanceof Error ? (error.stack ?? '') : '',
     events: trace.last(),
   };

@@ -65,7 +65,17 @@ export class LogTime {
   }
 }
 
-/** The content of the serving record during one term: when each deadline began, in machine time. */
+/**
+ * The content of the serving record during one term: when each deadline began, in machine time.
+ *
+ * It relates three time scales. Suppose that step 0 of the log is at machine time 100 s, so that step 5 is at 110 s:
+ *
+ * 1. A lease is granted at 111 s. The lock table stores only its stamp, 5.
+ * 2. The next host starts at machine time 130 s. `steps.startOf(5)` is 114 s, the latest time that the stamp allows.
+ * 3. That host's monotonic clock is then at 1 s, so `startMs` returns -15 s, plus `uncertaintyMs`.
+ *
+ * The lease thus counts as at most 16 s old, and is really 19 s old.
+ */
 export class Timeline implements DeadlineStarts {
   readonly steps: LogTime;
   readonly minutes: LogTime;
@@ -106,7 +116,7 @@ export class Timeline implements DeadlineStarts {
   }
 
   /** Whether a session was renewed or attached since the serving record was last written. */
-  get hasNewSigns(): boolean {
+  get hasUnsavedRenewals(): boolean {
     return this.#newlyHeard.size > 0;
   }
 

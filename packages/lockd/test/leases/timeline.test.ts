@@ -65,7 +65,7 @@ describe('the next serving record', () => {
     const { timeline } = continued(EARLIER);
     timeline.lastHeardMs(2);
     for (const session of [1, 3]) timeline.onHeard(session);
-    expect([timeline.hasNewSigns, timeline.lastHeardMs(1)]).toEqual([true, Number.POSITIVE_INFINITY]);
+    expect([timeline.hasUnsavedRenewals, timeline.lastHeardMs(1)]).toEqual([true, Number.POSITIVE_INFINITY]);
     for (const untilMs of [501_000, 502_000]) {
       timeline.untilMs = untilMs;
       expect(Object.fromEntries(timeline.toRecord(2).sessions)).toEqual({ 1: 501_000, 2: 90_000, 3: 501_000 });

@@ -21,8 +21,8 @@ export function simulateMistakes(request: SimulationRequest, print?: Print): Pro
   const drawn = drawServiceProfile(seed, [], MEMBERS.length);
   const usual = { ...drawn, clients: MEMBERS.length + 1, spares: 0, isMixed: false, isUpgrade: false, smallBounds: [] };
   const profile = limited(usual, SERVICE_NOISE, request);
-  const restless = activeNoise(profile, SERVICE_NOISE);
-  return runOnce(request, print, { ...profile, restless }, (parts) => runOf(seed, parts, profile));
+  const noise = activeNoise(profile, SERVICE_NOISE);
+  return runOnce(request, print, { ...profile, noise }, (parts) => runOf(seed, parts, profile));
 }
 
 function runOf(seed: number, parts: RunParts, profile: ServiceProfile): Run {
@@ -44,7 +44,7 @@ function runOf(seed: number, parts: RunParts, profile: ServiceProfile): Run {
       }),
   );
   return {
-    strikes: [],
+    injectedFaults: [],
     async chaos() {
       for (const machine of machines) site.start(machine, chance.below(200_000));
       for (const client of clients) client.start();

@@ -58,8 +58,8 @@ export function simulateRestores(request: SimulationRequest, print?: Print): Pro
   const drawn = drawServiceProfile(seed, [], nodes);
   const usual = { ...drawn, spares: 0, isMixed: false, isUpgrade: false, smallBounds: [] };
   const profile = limited(usual, SERVICE_NOISE, request);
-  const restless = activeNoise(profile, SERVICE_NOISE);
-  return runOnce(request, print, { ...profile, restless }, (parts) => new Restores(seed, parts, profile, limits));
+  const noise = activeNoise(profile, SERVICE_NOISE);
+  return runOnce(request, print, { ...profile, noise }, (parts) => new Restores(seed, parts, profile, limits));
 }
 
 function hasSeveralSurvivors(seed: number): boolean {
@@ -164,7 +164,7 @@ class Restores implements Run {
     this.#faults = new RestoreFaults(internet, this.#injector, this.#machines, this.#clients, profile.ttlMs);
   }
 
-  get strikes(): readonly InjectedFault[] {
+  get injectedFaults(): readonly InjectedFault[] {
     return this.#injector.cameAbout;
   }
 
