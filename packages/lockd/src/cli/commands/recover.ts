@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { originalName, withoutSecrets } from '@lockd/client/protocol';
-import { StorageError } from '@lockd/raft/node';
+import { StorageError, syncDirectory } from '@lockd/raft/node';
 import { firstIndex } from '../../backup/first-index.ts';
 import { livingPeers, type NamedAddress } from '../../backup/living-peers.ts';
 import { makeNewCluster, recoveredCluster } from '../../backup/new-cluster.ts';
@@ -89,6 +89,7 @@ export async function recover(path: string, settings: Settings): Promise<number>
     await asOwnerOf(dataDir, async () => {
       replaceClusterId(dataDir, clusterId);
       ensureIdentity(dataDir);
+      await syncDirectory(dataDir);
     });
   if (settings.isJson) printJson({ event: 'recovered', clusterId, dataDir, name, others, firstIndex: index });
   else print(...nextSteps(clusterId, index, target, isSuccessor));

@@ -88,6 +88,15 @@ describe('lockd backup and recover (built package)', () => {
     expect(cut).toEqual({ stdout: '1\n', stderr: expect.stringContaining('not a complete backup') as string });
   });
 
+  test('lockd backup fails if only the last byte does not fit into the file that stdout is redirected to', async () => {
+    const script = `ulimit -f 64; "$0" "$1" backup - --endpoints ${endpoint} >> "$2"; echo $?`;
+    const append = () => promisify(execFile)('bash', ['-c', script, process.execPath, LOCKD_BIN, at('appended')]);
+    expect((await append()).stdout).toBe('0\n');
+    expect((await lockd('backup', '--inspect', at('appended'))).code).toBe(0);
+    writeFileSync(at('appended'), Buffer.alloc(64 * 1024 - statSync(at('appended')).size + 1));
+    expect(await append()).toEqual({ stdout: '1\n', stderr: expect.stringContaining('not a complete') as string });
+  });
+
   test('lockd recover rejects invalid input with a one-line error, and changes nothing', async () => {
     const whole = readFileSync(at('backup'));
     writeFileSync(at('cut'), whole.subarray(0, -5));
