@@ -374,8 +374,12 @@ describe('the batch recipes', () => {
       payments: { charge: (id: number) => effect(`charge ${id}`) },
       sendReceipt: (id: number) => effect(`receipt ${id}`),
       sendInvoice: ({ id }: { id: number }) => effect(`invoice ${id}`),
-      db: { tenants: () => [{ id: 'a' }, { id: 'b' }], users: () => [{ id: 1 }], countDigests: () => effects.length },
-      sendDigest: ({ id }: { id: string }) => effect(`digest ${id}`),
+      db: {
+        tenants: () => [{ id: 'a' }, { id: 'b' }],
+        users: (tenant: { id: string }) => [{ id: 1, domain: tenant.id }],
+        countDigests: () => effects.length,
+      },
+      sendDigest: ({ id, domain }: { id: number; domain: string }) => effect(`digest ${id}@${domain}`),
       sendSummary: (count: number) => effect(`summary ${count}`),
       console: { log() {}, error: (...args: unknown[]) => logged.push(args) },
       process: { on() {} },
@@ -411,11 +415,11 @@ describe('the batch recipes', () => {
   });
 
   test('with nested lists serve every tenant despite a failure, and send one summary after the retry', async () => {
-    const { effects, start, jumpTo, retry } = await shop('digest a/1');
+    const { effects, start, jumpTo, retry } = await shop('digest 1@a');
     await start('usersOfAllTenants');
     await jumpTo('03-01T05:59:59');
     await retry().then(retry);
-    expect(effects).toEqual(['digest b/1', 'digest a/1', 'summary 2']);
+    expect(effects).toEqual(['digest 1@b', 'digest 1@a', 'summary 2']);
   });
 
   test('with PostgreSQL log the rejection and the failed IDs, and charge again in April', async () => {
