@@ -105,13 +105,15 @@ test('the install commands in the manual use the current version', () => {
 });
 
 test.each(['README.md', 'docs/reference/costs.md'])(
-  'each figure in %s appears in the result that it links to, and the page gives that version',
+  'each figure in %s is one of the result that it links to, rounded to two digits, and the page gives that version',
   (page) => {
     const costs = /^## What it costs$(.*?)^## /ms.exec(textOf(page))?.[1] ?? textOf(page);
     const figures = [...costs.matchAll(/\[([\d,.]+)( ms| MiB)?\]\([./]*(bench\/results\/[\w.-]+)/g)];
     expect(figures.filter(([, , unit]) => unit)).toHaveLength(costs.match(/\d (?:ms|MiB)\b/g)?.length ?? -1);
     for (const [link, figure, , path = ''] of figures) {
-      expect(found(textOf(path), /\| +([\d,.]+)(?= \|)/g), `the figure of ${link}`).toContain(figure);
+      const measured = found(textOf(path), /\| +([\d,.]+)(?= \|)/g).map((text) => Number(text.replaceAll(',', '')));
+      const rounded = measured.map((value) => value.toLocaleString('en-US', { maximumSignificantDigits: 2 }));
+      expect(rounded, `the figure of ${link}`).toContain(figure);
       expect(costs, `the version of ${link}`).toContain(found(textOf(path), /· lockd (\S+) ·/g)[0]);
     }
   },
