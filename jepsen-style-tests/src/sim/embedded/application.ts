@@ -133,17 +133,18 @@ export class Application {
   }
 
   async #run(): Promise<void> {
-    const { host, peers: listed, startup, minVoters, autoInit } = this.#setup;
+    const { host, peers: listed, startup, minVoters, autoInit, advertise } = this.#setup;
     const peers: ClusterPeers = listed
       ? { type: 'list', addresses: listed.map((each) => ({ host: each, port: PORT })) }
       : { type: 'dns', name: 'shop' };
-    const unset = { secrets: [], advertise: undefined, log: undefined };
+    const unset = { secrets: [], log: undefined };
     const settings = {
       ...unset,
       peers,
       dataDir: '/',
       isDataDirGiven: true,
-      host: listed ? undefined : host,
+      host: listed && advertise === undefined ? undefined : host,
+      advertise: advertise === undefined ? undefined : { host: advertise, port: PORT },
       port: PORT,
       node: { failureDomain: undefined, minVoters },
       autoInit: autoInit === true || undefined,

@@ -54,6 +54,8 @@ export interface PodSetup {
    * The hosts of a fixed `peers` list, from which the instance chooses its address. By default, `host` is configured.
    */
   readonly peers?: readonly string[] | undefined;
+  /** The host of the `advertise` option. */
+  readonly advertise?: string | undefined;
   /** How the application waits for lockd at its start, with default timeouts. It crashes if that fails. */
   readonly startup?: 'session' | 'lock' | undefined;
   /** Returns how a process finds its Kubernetes pod. */

@@ -34,6 +34,7 @@ export class ListedFleet extends Fleet {
   /** The disks that were taken out of their machines. */
   #removed: { readonly machine: Machine; readonly volume: Volume }[] = [];
   readonly #usesNames: boolean;
+  #advertises = false;
   #hasNewList = false;
   #count = 0;
 
@@ -51,12 +52,13 @@ export class ListedFleet extends Fleet {
     return this.unlisted === undefined ? this.listed : [...this.listed, this.unlisted];
   }
 
-  /** Starts the machine's instance, unless it runs. */
-  boot(machine: Machine): void {
+  /** Starts the machine's instance, unless it runs. `entry` is the listed machine whose name leads to it. */
+  boot(machine: Machine, entry: Machine = machine): void {
     if (machine.pod?.isAlive === true) return;
     const { host, volume } = machine;
     const peers = this.listed.map((each) => (this.#usesNames ? nameOf(each.host) : each.host));
-    const setup = { host, volume, peers, minVoters: 3, autoInit: this.autoInit } as const;
+    const advertise = this.#advertises ? nameOf(entry.host) : undefined;
+    const setup = { host, volume, peers, advertise, minVoters: 3, autoInit: this.autoInit } as const;
     const processes = this.chance.pick([1, 1, 1, 2]);
     machine.pod = this.launch({ ...setup, processes }, this.chance.split(`pod ${++this.#count}`));
   }
@@ -124,6 +126,30 @@ export class ListedFleet extends Fleet {
     this.#removed = [];
     this.#hasNewList = true;
     for (const machine of [fresh, this.unlisted]) if (machine !== undefined) this.boot(machine);
+  }
+
+  /** Points all names to new, empty machines for longer than a founding takes, while the old ones keep running. */
+  async moveAllNames(): Promise<void> {
+    if (!this.#usesNames) return;
+    const { chance, context } = this;
+    const { movedNames } = context.internet;
+    const setAdvertise = async (advertises: boolean): Promise<void> => {
+      if (advertises === this.#advertises) return;
+      this.#advertises = advertises;
+      await this.restartAll();
+      await this.heal();
+    };
+    await setAdvertise(!chance.oneIn(3));
+    await this.pass(chance.below(10_000));
+    context.counters.add(`all names moved, ${this.#advertises ? 'with' : 'without'} advertise`);
+    const moves = this.listed.map((entry) => ({ entry, fresh: this.#newMachine() }));
+    for (const { entry, fresh } of moves) movedNames.set(entry.host, fresh.host);
+    for (const { entry, fresh } of moves) this.boot(fresh, entry);
+    await this.pass(2 * FOUNDING_MS);
+    movedNames.clear();
+    for (const { fresh } of moves) fresh.pod?.kill();
+    await this.heal();
+    await setAdvertise(false);
   }
 
   /** Restarts one instance after the other, as a deploy does that waits for nothing. */
@@ -385,4 +411,6 @@ export const LISTED_SCENARIOS: Readonly<Record<string, Scenario<ListedFleet>>> =
       });
     },
   },
+
+  'all listed names move to new machines': { mayLoseLocks: true, run: (fleet) => fleet.moveAllNames() },
 };

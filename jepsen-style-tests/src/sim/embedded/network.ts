@@ -27,6 +27,8 @@ export class Network extends Internet {
   readonly withoutDns: Set<string> = new Set();
   /** Machines that have another private address than usual, to which their name resolves. */
   readonly renumbered: Set<string> = new Set();
+  /** For a machine whose name resolves to another machine: that other one. Open connections stay. */
+  readonly movedNames: Map<string, string> = new Map();
   /** The machine that accepted each connection from another machine. */
   readonly accepted: string[] = [];
   readonly #withoutInterface = new Set<string>();
@@ -116,7 +118,8 @@ export class Network extends Internet {
   #resolve(machine: string, name: string): string {
     if (!name.endsWith(nameOf(''))) return name;
     if (name === nameOf(machine) && this.debian.has(machine)) return OWN_LOOPBACK;
-    return this.withoutDns.has(machine) ? NOWHERE : this.#addressOf(name.slice(0, -nameOf('').length));
+    const named = name.slice(0, -nameOf('').length);
+    return this.withoutDns.has(machine) ? NOWHERE : this.#addressOf(this.movedNames.get(named) ?? named);
   }
 
   #addressOf(machine: string): string {

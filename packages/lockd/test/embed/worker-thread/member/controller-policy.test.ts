@@ -129,7 +129,7 @@ test.each([
     const origin = { missingVoters: [{ client: 'replaced voter' }] };
     const own = { client: 'own', members: [{ client: 'own' }, ...peers], cluster: { origin } } as unknown as Report;
     const given = { ...MEMBER, peers, ...probed(0, { ...silent('silent'), suspects: ['rival'] }) };
-    const { known, skipped } = probePlan(kind, ...instance(given), own);
+    const { known, skipped } = probePlan(kind, ...instance(given), own, () => false);
     expect(skipped).toEqual(['own', 'connected']);
     expect(known.filter((client) => !skipped.includes(client))).toEqual(expected);
   },

@@ -39,6 +39,22 @@ describe('the members of a healthy embedded cluster', () => {
     await fleet.until(() => probes() > 0, 110_000);
   });
 
+  test.each([
+    ['do not dial each other at their own IP addresses', '10.0.0.', { hasFixedPeers: true }, 0],
+    ['do not dial each other without a fixed list', 'name', { isRelayed: true }, 0],
+    ['dial the names of a fixed list for each probe', 'name', { hasFixedPeers: true }, 4],
+    ['dial the relays of a fixed list for each probe', '10.0.0.', { hasFixedPeers: true, isRelayed: true }, 4],
+  ])('%s', async (_, prefix, environment, dials) => {
+    const fleet = new Fleet();
+    await fleet.start(`${prefix}1`, {}, environment);
+    await fleet.init();
+    await fleet.ready(await fleet.start(`${prefix}2`, {}, environment));
+    await fleet.time.pass(12_000);
+    const dial = vi.spyOn(fleet.internet, 'dial');
+    await fleet.time.pass(20_000);
+    expect(dial).toHaveBeenCalledTimes(dials);
+  });
+
   test('count an outage from the loss of the leader, and tell the platform, however long they had rested', async () => {
     const fleet = new Fleet();
     const platform = fakePlatform();
