@@ -64,6 +64,7 @@ describe('retryable database errors', () => {
       circular,
       Object.assign(new Error('unique'), { code: '23505' }),
       new StaleToken('a', 1, 2),
+      new AggregateError([], 'of several transactions', { cause: { code: '40P01' } }),
       null,
       'x',
     ];

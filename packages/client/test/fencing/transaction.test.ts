@@ -1,9 +1,10 @@
 import { EventEmitter, once } from 'node:events';
 import { isRetryable, type SqlDialect, StaleToken, sqlFence } from '@lockd/client/fencing';
+import { isCommit, startRelay } from '@lockd/example-databases/relay';
 import withCallbacks from 'mysql2';
 import mysql from 'mysql2/promise';
 import pg from 'pg';
-import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test, vi } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, onTestFinished, test, vi } from 'vitest';
 import { type Database, openDatabase, rowsOf, SERVERS, type Session } from './databases.ts';
 import { recordWarnings } from './warnings.ts';
 
@@ -79,12 +80,8 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
   let other: Session;
   /** Has one connection, so that a leak blocks the next transaction. */
   let pool: pg.Pool | mysql.Pool;
-
-  beforeAll(async () => {
-    database = await openDatabase(name);
-    other = await database.connect();
-    const { place } = database;
-    pool = isPg
+  const poolAt = (place: string): typeof pool =>
+    isPg
       ? new pg.Pool({ host: place, user: 'postgres', database: 'postgres', max: 1 }).on('error', ignore)
       : mysql.createPool({
           socketPath: place,
@@ -93,6 +90,11 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
           connectionLimit: 1,
           multipleStatements: true,
         });
+
+  beforeAll(async () => {
+    database = await openDatabase(name);
+    other = await database.connect();
+    pool = poolAt(database.place);
     await other.query(fence.createTable);
     await other.query('CREATE TABLE sales (id int PRIMARY KEY)');
     await other.query('CREATE TABLE seats (id int PRIMARY KEY, taken int)');
@@ -169,8 +171,80 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
       await db.query(add(2)).catch(ignore);
     });
     await expect(result).rejects.toThrow(/connection|socket|EPIPE|ECONNRESET/i);
-    expect(await sales()).toEqual([]);
+    expect([await result.catch(isRetryable), await sales()]).toEqual([true, []]);
   });
+
+  async function openRelayed() {
+    const relay = await startRelay(database.place);
+    const own = poolAt(relay.socket);
+    onTestFinished(() => own.end().then(() => relay.stop()));
+    /** Cuts the connection between two statements, and resolves when the driver has noticed. */
+    function cut(db: Connection): Promise<unknown> {
+      relay.cutAll();
+      return once(db as unknown as EventEmitter, 'error');
+    }
+    const relayed = (fn: (db: Connection) => unknown) => fence.transaction<Connection, unknown>(own, lock, fn);
+    return { relay, own: own as Pick<Connection, 'query'>, cut, relayed };
+  }
+
+  test('a connection that is cut in place of any response is retryable, unless the response is that of COMMIT', async () => {
+    const { relay, relayed } = await openRelayed();
+    let position = 0;
+    for (let wasCommit = false; !wasCommit; position++) {
+      await relayed(ignore);
+      let responses = 0;
+      void relay.cutAt((request, response) => {
+        wasCommit = isCommit(request, response);
+        return responses++ === position || wasCommit;
+      });
+      const verdict = await relayed((db) => db.query(add(1))).catch(isRetryable);
+      expect([verdict, await sales()]).toEqual(wasCommit ? [false, [1]] : [true, []]);
+    }
+    expect(position).toBeGreaterThanOrEqual(4);
+  });
+
+  test.each<[string, (db: Connection) => unknown, boolean]>([
+    ['returns', ignore, true],
+    ['sends a statement', (db) => db.query(add(2)), true],
+    ['wraps the error', (db) => db.query(add(2)).catch((cause) => Promise.reject(new Error('', { cause }))), true],
+    ['throws an error of its own', () => Promise.reject(new Error('declined')), false],
+  ])('if the connection is lost between statements, and the function %s, isRetryable is right', async (_, next, is) => {
+    const { cut, relayed } = await openRelayed();
+    const verdict = await relayed(async (db) => {
+      await db.query(add(1));
+      await cut(db);
+      await next(db);
+    }).catch(isRetryable);
+    expect([verdict, await sales()]).toEqual([is, []]);
+  });
+
+  test('the error of a ROLLBACK that follows a COMMIT without a response is not retryable', async () => {
+    const { relay, own } = await openRelayed();
+    const db = await (isPg ? (own as pg.Pool).connect() : (own as mysql.Pool).getConnection());
+    (db as EventEmitter).on('error', ignore);
+    void relay.cutAt(isCommit);
+    const verdicts: unknown[] = [];
+    for (const sql of ['BEGIN', add(1), 'COMMIT', 'ROLLBACK'])
+      await (db as Connection).query(sql).catch((error) => verdicts.push(isRetryable(error)));
+    db.release();
+    expect([verdicts, await sales()]).toEqual([[false, false], [1]]);
+  });
+
+  test.each(['a lost connection', 'a deadlock'])(
+    'after the function has committed, %s is not retryable',
+    async (fault) => {
+      const { cut, relayed } = await openRelayed();
+      const deadlock = isPg
+        ? 'DO $$ BEGIN RAISE deadlock_detected; END $$'
+        : "SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213";
+      const verdict = await relayed(async (db) => {
+        for (const sql of [add(1), 'COMMIT AND CHAIN']) await db.query(sql);
+        if (fault === 'a lost connection') await cut(db);
+        await db.query(deadlock);
+      }).catch(isRetryable);
+      expect([verdict, await sales()]).toEqual([false, [1]]);
+    },
+  );
 
   test("the function gets the driver's type of connection, on which no listener is left behind", async () => {
     const countListeners = () =>
@@ -227,6 +301,25 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
           for (const sql of [first, deadlock, add(2)]) await db.query(sql).catch(ignore);
         }).catch(isRetryable);
       expect([await after(add(1)), await after('COMMIT AND CHAIN')]).toEqual([true, false]);
+    });
+
+    test('the timeout for idle transactions rejects with its own code, which is retryable', async () => {
+      const error = await fence
+        .transaction(pool as pg.Pool, lock, async (db) => {
+          await Promise.all([once(db, 'error'), db.query('SET LOCAL idle_in_transaction_session_timeout = 1')]);
+          await db.query(add(1));
+        })
+        .catch((thrown) => thrown);
+      expect([error, isRetryable(error)]).toMatchObject([{ code: '25P03' }, true]);
+    });
+
+    test('a lost connection is not retryable after a COMMIT with a callback', async () => {
+      const { cut, relayed } = await openRelayed();
+      const verdict = await relayed(async (db) => {
+        await new Promise((done) => (db as pg.PoolClient).query(`${add(1)}; COMMIT`, done));
+        await cut(db);
+      }).catch(isRetryable);
+      expect([verdict, await sales()]).toEqual([false, [1]]);
     });
 
     test("the function gets the session that the pool's wrapper has prepared", async () => {
