@@ -261,10 +261,24 @@ test.each([
   [['0 9 1-7 * 1', '0 9 */1 * MON', '0 0 9 1 * MON'], 'restricts both'],
   [['0 15 10 ? * 6L', '0 9 ? * 2-6', '0 9 ? * MON,3'], 'has ? with a n'],
   [['* /5 * * * *', '0 *\t/2 * * *', '0 9-17 /2 * * *'], 'has a space be'],
+  [['* 4 * * *', '*\t*/2 * * *', '* 0/15 * * *', '* */5 * * * *', '* 0 9 * * MON', '* 4 1-7 * +MON'], 'begins with *,'],
+  [['* 4 1 * MON'], 'restricts both'],
+  [['* 4 ? * 2'], 'has ? with a n'],
+  [['* * * * *', '* * 4 * * *', '* 9-17 * * *', '* 22,23 * * *', '* 9-17/2 * * *', '* */6,1 * * *'], undefined],
+  [['0 4 * * *', '*/1 4 * * *', '0-59 4 * * *', '0 * 4 * * *'], undefined],
   [['@every 5 m', ' */5 * * * *', '@weekly', '0 9 * * 1', '0 9 1 * ?', '0 9 ? * MON#2', '0 9 1-7 * +MON'], undefined],
 ])('the ambiguity of the patterns %j begins with %j', (patterns, text) => {
   for (const pattern of patterns) expect(tickTimesOf(pattern, 'UTC', NOW).ambiguity?.slice(0, 14)).toBe(text);
 });
+
+test.each(['03-27T12:00', '10-30T12:00'])(
+  '*/1 has the ticks of a first field *, also at the clock change after %s',
+  (from) => {
+    const ticksOfFirst = (field: string): string[] => ticksAfter(from, 130, `${field} 2 * * *`, 'Europe/Berlin');
+    expect(ticksOfFirst('*/1')).toEqual(ticksOfFirst('*'));
+    expect(ticksOfFirst('0-59')).not.toEqual(ticksOfFirst('*'));
+  },
+);
 
 test('long patterns have short texts that still differ', () => {
   const all = Array.from({ length: 60 }, (_, second) => second).join();
