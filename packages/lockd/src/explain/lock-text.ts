@@ -6,10 +6,9 @@ import {
   type BlockedBy,
   HOLD_METADATA,
   type HolderInfo,
-  isScheduleRecord,
+  isWrittenBySchedule,
   metadataWords,
   type NameInfo,
-  noteOf,
   printable,
   type ReservationInfo,
 } from '@lockd/client/protocol';
@@ -289,7 +288,7 @@ function latchWaitersOf(
 }
 
 export function hasScheduleRecords({ completions = [] }: Pick<NameInfo, 'completions'>): boolean {
-  return completions.some((record) => isScheduleRecord(record) || noteOf(record.key));
+  return completions.some(isWrittenBySchedule);
 }
 
 function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {

@@ -4,9 +4,12 @@ import {
   isScheduleRecord,
   type LatchWaiterInfo,
   type NameInfo,
+  noteOf,
   type RequestState,
   type ReservationInfo,
+  tickKey,
   tickRecordType,
+  tickTimeOf,
   type WatchScope,
   withGrace,
 } from '@lockd/client/protocol';
@@ -14,13 +17,13 @@ import { keyedMark, limitInUse, metadataOf } from './apply/acquire.ts';
 import { grantDetail } from './apply/grants.ts';
 import { reservationInfo } from './apply/reservation-info.ts';
 import { MODE } from './commands/definitions.ts';
-import { MINUTE_MS, onceKeyIn, restMs as restOfCompletion } from './state/completions.ts';
+import { completionKey, MINUTE_MS, onceKeyIn, restMs as restOfCompletion } from './state/completions.ts';
 import { identityFrom } from './state/identity.ts';
 import { KeyedLock } from './state/keyed-lock.ts';
 import { LATCH_QUEUE_PREFIX, latchKey } from './state/latches.ts';
 import { type LockRequest, limitOf, modeName, partsOf } from './state/lock-request.ts';
 import { type NameRecord, POSITIONS_COUNTED } from './state/name-record.ts';
-import type { Completion, TableState } from './state/state.ts';
+import type { Completion, CompletionList, TableState } from './state/state.ts';
 import { restMs } from './state/steps.ts';
 import { blockedName, type ReadWork, semaphoreInfo, waitsOf } from './wait-causes.ts';
 
@@ -130,18 +133,41 @@ export function inspectJobs(state: TableState, name: string, wallMs: number, wor
   };
 }
 
-/** Returns the records of a name, newest first. By default, as many as `inspect` shows. */
+/**
+ * Returns the `limit` latest records of a name, newest first. If they include those of other jobs, older records of the
+ * name's schedule follow, until it has `limit` too: it decides from these alone.
+ */
 export function latestCompletions(
   state: TableState,
   name: string,
   wallMs: number,
   limit: number = KEYS_SHOWN,
 ): CompletionInfo[] {
-  const completions: CompletionInfo[] = [];
-  let each = state.completionsByName.get(name)?.newest;
-  for (; each !== undefined && completions.length < limit; each = each.older)
-    completions.push(shownCompletion(state, each, wallMs));
-  return completions;
+  const list = state.completionsByName.get(name);
+  const shown = new Set<Completion>();
+  for (let each = list?.newest; each !== undefined && shown.size < limit; each = each.older) shown.add(each);
+  if (list !== undefined && list.count > limit) {
+    const own = recordsOfSchedule(state, name, list, limit);
+    const hidden = own.filter((each) => !shown.has(each));
+    for (const each of hidden.slice(0, limit - (own.length - hidden.length))) shown.add(each);
+  }
+  return Array.from(shown, (each) => shownCompletion(state, each, wallMs));
+}
+
+/** Returns at least the `limit` latest records of a schedule, newest first, without visiting those of other jobs. */
+function recordsOfSchedule(state: TableState, name: string, list: CompletionList, limit: number): Completion[] {
+  const written = list.ofSchedule?.slice(-limit).toReversed() ?? [];
+  if (written.length === 0) return [];
+  // A start without its end would be resumed. `lastEnd` shows how far a `cronJob` has run the ticks.
+  const ends = new Set([list.lastEnd]);
+  for (const { key } of written) {
+    const note = noteOf(onceKeyIn(key));
+    const tick = note?.type === 'ran-now' ? note.tick : tickTimeOf(onceKeyIn(key));
+    if (tick !== undefined && !Number.isNaN(tick))
+      ends.add(state.completions.get(completionKey(name, tickKey(tick, { type: 'finished' }))));
+  }
+  // Within one log entry, an end counts as the newest record.
+  return [...ends, ...written].filter((each) => each !== undefined).sort((a, b) => b.generation - a.generation);
 }
 
 function shownCompletion(state: TableState, completion: Completion, wallMs: number): CompletionInfo {

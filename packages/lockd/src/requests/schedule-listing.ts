@@ -108,7 +108,7 @@ export class ScheduleListing {
       }
   }
 
-  /** Starts with the records of `inspect`, so that `lockd why` agrees. Undefined if the schedule is not listed. */
+  /** Uses the records of `inspect`, so that `lockd why` agrees. Undefined if the schedule is not listed. */
   #stateOf(name: string, work: Work): ScheduleState | undefined {
     const list = this.#table.completionList(name);
     if (list === undefined) return undefined;
@@ -119,13 +119,9 @@ export class ScheduleListing {
     const nowMs = this.#clock.wallMs();
     let cached = this.#cache.get(list);
     if (cached?.generation !== generation || cached.count !== count) {
-      const progressIn = (records?: number): Progress | undefined => {
-        const completions = this.#table.latestCompletions(name, nowMs, records);
-        work.cost += RECORD_COST * completions.length;
-        return historyOf({ completions, completionCount: count })?.progress;
-      };
-      // The latest records may all be of other jobs with this name, such as a backfill with `cronJob`.
-      cached = { generation, count, progress: progressIn() ?? progressIn(RECORDS_SEARCHED) };
+      const completions = this.#table.latestCompletions(name, nowMs);
+      work.cost += RECORD_COST * completions.length;
+      cached = { generation, count, progress: historyOf({ completions, completionCount: count })?.progress };
       this.#cache.set(list, cached);
     }
     if (cached.progress?.isForgotten !== false) return undefined;

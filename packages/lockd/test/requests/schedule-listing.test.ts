@@ -176,10 +176,55 @@ test('a row has the latest run and 20 ticks, and finds the last success behind 9
   ]);
 });
 
-test('a schedule stays listed behind the records of a backfill under its name', () => {
-  const backfill = Array.from({ length: 365 }, (_, day) => `day ${day}`);
-  const { schedules } = new Schedules().record('job', [...keys.run(0, 'failed'), ...backfill]).page();
-  expect(schedules).toMatchObject([{ state: 'failed', latestRun: { scheduledAt: at(0) } }]);
+describe('a name that other jobs share', () => {
+  const others = (count: number, from = 0): string[] => Array.from({ length: count }, (_, day) => `day ${from + day}`);
+  const keysIn = (table: LockTable): string[] =>
+    table.inspectJobs('job', at(0)).completions?.map(({ key }) => key) ?? [];
+
+  test('is listed and counted behind any number of their records', () => {
+    const schedules = new Schedules().record('job', [...keys.run(0, 'failed'), ...others(600)]);
+    expect(schedules.page({ limit: 1, order: 'state' })).toMatchObject({
+      counts: { failed: 1 },
+      schedules: [{ state: 'failed', latestRun: { scheduledAt: at(0) } }],
+    });
+  });
+
+  test('shows the 20 latest records, and the 20 latest of the schedule, also after a snapshot', () => {
+    const kinds = fc.constantFrom('succeeds', 'fails', 'crashes', 'runNow', 'forgotten');
+    const steps = fc.array(fc.tuple(kinds, fc.constantFrom(0, 0, 1, 25)), { minLength: 1, maxLength: 25, size: 'max' });
+    const property = fc.property(steps, (history) => {
+      const all = history.flatMap(([kind, count], tick) => [
+        ...{
+          succeeds: keys.run(tick),
+          fails: keys.run(tick, 'failed'),
+          crashes: [keys.started(tick)],
+          runNow: [keys.ended(tick), ranNow(tick)],
+          forgotten: [`${FORGOTTEN} index=${tick}`],
+        }[kind],
+        ...others(count, 100 * tick),
+      ]);
+      const { table } = new Schedules().record('job', all);
+      const own = all.filter((key) => !key.startsWith('day'));
+      const expected = all.filter((key) => all.slice(-20).includes(key) || own.slice(-20).includes(key)).toReversed();
+      expect(keysIn(table)).toEqual(expected);
+      expect(keysIn(restored(chunksOf(table.beginSnapshot())))).toEqual(expected);
+    });
+    fc.assert(property, { numRuns: 40 });
+  });
+
+  test('shows the latest tick that a cronJob has run, but not a backfill or a removed record', () => {
+    const backfill = Array.from({ length: 30 }, (_, tick) => keys.ended(-1 - tick));
+    const records = [...keys.run(0), keys.exists(1), keys.ended(1), keys.ended(2), ...backfill, ...others(20)];
+    const schedules = new Schedules().record('job', records);
+    expect(keysIn(schedules.table).slice(20)).toEqual([keys.ended(2), keys.exists(1), keys.ended(0), keys.started(0)]);
+    for (const key of [keys.ended(2), keys.exists(1)]) schedules.operate(OP.resetCompletion, 'job', key);
+    expect(keysIn(schedules.table).slice(20)).toEqual([keys.ended(0), keys.started(0)]);
+  });
+
+  test('can be read although a key has the form of a tick with an impossible date', () => {
+    const { table } = new Schedules().record('job', ['2027-13-45T00:00:00.000Z started', ...others(20)]);
+    expect(keysIn(table)).toHaveLength(21);
+  });
 });
 
 test('a row shows a gap, a runNow(), and runs whose own records have expired', () => {

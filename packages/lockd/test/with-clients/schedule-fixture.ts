@@ -40,9 +40,14 @@ export async function setUp(level?: number) {
     for (const node of nodes) internet.cut(hostOf(client), node);
     return () => internet.mendHost(hostOf(client));
   };
+  /** Blocks the responses to a client, but not its requests. Returns a function that reconnects it. */
+  const blockResponses = (client: LockClient): (() => void) => {
+    for (const node of nodes) internet.cut(node, hostOf(client));
+    return () => internet.mendHost(hostOf(client));
+  };
   /** Disconnects a client, as a crash of its machine does. Returns a function that reconnects it. */
   const cutOff = (client: LockClient): (() => void) => {
-    for (const node of nodes) internet.cut(node, hostOf(client));
+    blockResponses(client);
     return blockRequests(client);
   };
   const lag = (client: LockClient, ms: number): void => internet.lag(hostOf(client), 'in', 1000 * ms);
@@ -65,6 +70,7 @@ export async function setUp(level?: number) {
     errors,
     schedule,
     blockRequests,
+    blockResponses,
     cutOff,
     lag,
     states,

@@ -50,6 +50,7 @@ const FAULTS = [
   'forget',
   'fail tick',
   'pause',
+  'shared name',
 ] as const;
 const BODIES = ['short', 'short', 'short', 'throws', 'long', 'ignores signal', 'hangs'] as const;
 
@@ -216,6 +217,7 @@ class World {
   ): Promise<void> {
     const { cluster, internet, nodes, hostOf } = this.#open;
     const from = this.#now;
+    const isDowntime = fault === 'downtime' || fault === 'shared name';
     if (fault === 'crash') {
       const victim = (this.#running('unlimited') ?? this.#running('limited'))?.instance ?? this.#instances.at(0);
       if (victim === undefined) throw new Error('no instance is running');
@@ -226,8 +228,9 @@ class World {
       }
       await this.start(version);
       await this.#stop([victim], { force: true });
-    } else if (fault === 'downtime') {
+    } else if (isDowntime) {
       await this.#stop(this.#instances, {});
+      if (fault === 'shared name') await this.#recordOtherJobs();
       await this.pass(ms);
       await check();
       for (const _ of [1, 2]) await this.start(version);
@@ -258,8 +261,7 @@ class World {
       this.#isChanging = false;
     }
     await this.pass(RECOVERY);
-    if (fault === 'downtime' || fault === 'outage')
-      this.#downtimes.push({ from, until: this.#now, variant: this.#variant });
+    if (isDowntime || fault === 'outage') this.#downtimes.push({ from, until: this.#now, variant: this.#variant });
   }
 
   async #replaceAll(version: Version): Promise<Instance> {
@@ -268,6 +270,15 @@ class World {
     const instance = await this.start(version);
     await this.#stop(earlier, {});
     return instance;
+  }
+
+  /** Records more jobs under each schedule's name than `inspect` shows. */
+  async #recordOtherJobs(): Promise<void> {
+    const keys = Array.from({ length: 25 }, (_, job) => `job ${job} at ${this.#now}`);
+    const jobs = NAMES.flatMap((name) => keys.map((key) => this.#observer.once(name, { key }, () => {})));
+    let isDone = false;
+    void Promise.all(jobs).then(() => (isDone = true));
+    await this.#passUntil(() => isDone);
   }
 
   async #passUntil(isDone: () => boolean): Promise<void> {

@@ -1,6 +1,8 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { noteKey, tickKey } from '@lockd/client/protocol';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Connection } from '../../src/gateway/connection.ts';
+import { RecordAdmission } from '../../src/requests/record-admission.ts';
 import { DAILY, MINUTELY, PREFIX, refuseNotes, setUp, untilAborted } from './schedule-fixture.ts';
 
 const HOURLY = '0 * * * *';
@@ -89,6 +91,32 @@ test.each([
     ]);
   },
 );
+
+test.each(['request', 'response'])('a missed tick is reported once if the %s of its record is lost', async (lost) => {
+  const { cluster, connect, a, errors, schedule, jumpTo, cutOff, blockResponses, states } = await setUp();
+  const job = schedule(a, DAILY);
+  await cluster.advance(100);
+  await job.stop();
+  await jumpTo('01T05:00');
+  const client = await connect({ sessionTtl: '4s' });
+  let reconnect: (() => void) | undefined;
+  const cutBeforeRequest = (): void => {
+    if (lost === 'request') reconnect ??= cutOff(client);
+  };
+  subscribe('lockd:skipped', cutBeforeRequest);
+  onTestFinished(() => void unsubscribe('lockd:skipped', cutBeforeRequest));
+  const claim = Reflect.get(RecordAdmission.prototype, 'claimReserved');
+  vi.spyOn(RecordAdmission.prototype, 'claimReserved').mockImplementation(function (this: RecordAdmission, ...args) {
+    if (JSON.stringify(args).includes(' missed')) reconnect ??= blockResponses(client);
+    return claim.apply(this, args);
+  });
+  schedule(client, DAILY);
+  await cluster.advance('20s');
+  expect(await states()).toEqual(lost === 'request' ? [] : ['01T03:00 missed']);
+  reconnect?.();
+  await cluster.advance('40s');
+  expect([await states(), errors]).toMatchObject([['01T03:00 missed'], [{ code: 'LOCKD_WAIT_TIMEOUT' }]]);
+});
 
 describe('gaps', () => {
   test.each([

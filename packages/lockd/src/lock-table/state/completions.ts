@@ -1,4 +1,4 @@
-import { showsSchedule, tickRecordType } from '@lockd/client/protocol';
+import { isWrittenBySchedule, showsSchedule, tickRecordType } from '@lockd/client/protocol';
 import { completionBytes } from './footprint.ts';
 import { latchKey } from './latches.ts';
 import type { Completion, CompletionList, TableState } from './state.ts';
@@ -96,7 +96,14 @@ export function link(state: TableState, completion: Completion): void {
   const name = nameIn(completion.key);
   let list = state.completionsByName.get(name);
   if (list === undefined) {
-    list = { newest: completion, count: 0, scheduleCount: 0, failures: undefined };
+    list = {
+      newest: completion,
+      count: 0,
+      scheduleCount: 0,
+      ofSchedule: undefined,
+      lastEnd: undefined,
+      failures: undefined,
+    };
     state.completionsByName.set(name, list);
   } else {
     completion.older = list.newest;
@@ -104,7 +111,14 @@ export function link(state: TableState, completion: Completion): void {
     list.newest = completion;
   }
   list.count++;
-  if (!showsSchedule({ key: onceKeyIn(completion.key) })) return;
+  const record = { key: onceKeyIn(completion.key) };
+  if (!isWrittenBySchedule(record)) {
+    if (tickRecordType(record.key) === 'finished' && completion.key > (list.lastEnd?.key ?? ''))
+      list.lastEnd = completion;
+    return;
+  }
+  (list.ofSchedule ??= []).push(completion);
+  if (!showsSchedule(record)) return;
   if (++list.scheduleCount === 1) state.scheduleNames.add(name);
   if (isFailure(completion)) (list.failures ??= []).push(completion);
 }
@@ -122,6 +136,9 @@ function unlink(state: TableState, completion: Completion): void {
   list.count--;
   if (list.scheduleCount > 0 && showsSchedule({ key: onceKeyIn(key) }) && --list.scheduleCount === 0)
     state.scheduleNames.delete(name);
+  if (list.lastEnd === completion) list.lastEnd = undefined;
+  if (list.ofSchedule !== undefined && isWrittenBySchedule({ key: onceKeyIn(key) }))
+    list.ofSchedule.splice(list.ofSchedule.indexOf(completion), 1);
   // The `indexOf` is cheap: completion records expire oldest first, so this record is near the front of `failures`.
   if (list.failures !== undefined && isFailure(completion)) list.failures.splice(list.failures.indexOf(completion), 1);
   if (older !== undefined) older.newer = newer;

@@ -53,6 +53,10 @@ export interface CompletionList {
   count: number;
   /** The part of `count` that only a schedule can have written. */
   scheduleCount: number;
+  /** Those records and any `forgotten` note, oldest first. They expire within about 100 ticks, so they are few. */
+  ofSchedule: Completion[] | undefined;
+  /** Of the records whose key is only a time, the one with the latest time. Undefined once that one is removed. */
+  lastEnd: Completion | undefined;
   /** The records of a scheduled job's failed runs, oldest first. Undefined until a run has failed. */
   failures: Completion[] | undefined;
 }
