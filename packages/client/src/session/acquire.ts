@@ -1,4 +1,4 @@
-import type { LockdError, LossReason } from '../errors/errors.ts';
+import type { LockdError, LossReason, Refusal } from '../errors/errors.ts';
 import type { EndReason, ForcedBy, GrantDetail } from '../protocol/index.ts';
 import { Operation } from './operation.ts';
 import type { Session } from './session.ts';
@@ -15,6 +15,11 @@ export abstract class Acquire extends Operation {
   abstract readonly needsUpdates: boolean;
   /** Whether the lock is held and has a `lockDelay`. */
   abstract readonly wantsDelay: boolean;
+
+  /** The limit with which this request was last sent, if it is of that semaphore object and still awaited, or else 0. */
+  abstract sentLimitOf(semaphore: object): number;
+  /** Called for each retryable error, also if the session then resends the request under its sequence number. */
+  abstract noteRefusal(refusal: Refusal): void;
 
   /**
    * Called when the lock is granted. `isImmediate` means that the grant is the direct response to an acquire that was

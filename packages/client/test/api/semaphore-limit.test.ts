@@ -1,6 +1,6 @@
 import type { HeldLock } from '@lockd/client';
 import { expect, test } from 'vitest';
-import { connected, connecting, outcome, type Scene } from '../support/setup.ts';
+import { connected, connecting, outcome, type Scene, soon } from '../support/setup.ts';
 import { fixedRandom } from '../support/world.ts';
 
 /** Sets up a cluster in which another client holds a permit of a semaphore with this limit. */
@@ -52,4 +52,57 @@ test('a semaphore acquire backs off and times out if the server keeps reporting 
   await world.advance(5100);
   expect(acquiring.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
   expect(cluster.sent('acquire').length).toBeLessThan(50);
+});
+
+test('setLimit is sent again after the response to an earlier request that the cluster has applied later', async () => {
+  const { world, cluster, client } = await standing(10);
+  const semaphore = client.semaphore('api', { limit: 10 });
+  cluster.intercept = (_, message) => message[0] === 'acquire';
+  const acquired = [1, 2, 3].map(() => outcome(semaphore.acquire()));
+  await world.settle();
+  const lowered = outcome(semaphore.setLimit(2));
+  await world.advance(100);
+  expect([lowered.state, cluster.sent('set-limit').length]).toEqual(['pending', 1]);
+
+  cluster.intercept = undefined;
+  cluster.breakConnections();
+  await world.advance(1000);
+  expect([lowered.state, cluster.sent('set-limit').length]).toEqual(['fulfilled', 2]);
+  expect(acquired.map(({ state }) => state)).toEqual(['fulfilled', 'pending', 'pending']);
+  expect(new Set(cluster.sent('acquire').map((message) => message[7]?.permits))).toEqual(new Set([10]));
+});
+
+test('setLimit is sent once if it overlaps no request with a higher limit', async () => {
+  const { world, cluster, client } = await standing(10);
+  const semaphore = client.semaphore('api', { limit: 4 });
+  await soon(world, Promise.all([semaphore.acquire(), semaphore.setLimit(5)]));
+  await soon(world, semaphore.setLimit(2));
+  expect(cluster.sent('set-limit')).toHaveLength(2);
+});
+
+test('a setLimit that certainly had no effect changes neither the object nor the requests beside it', async () => {
+  const { world, cluster, client } = await standing(10);
+  const semaphore = client.semaphore('api', { limit: 10 });
+  cluster.intercept = (connection, message) => {
+    if (message[0] === 'set-limit') cluster.refuse(connection, message, 'LOCKD_UNAUTHORIZED', false);
+    return message[0] === 'set-limit';
+  };
+  const refused = outcome(semaphore.setLimit(2));
+  const aborted = outcome(semaphore.setLimit(2, { signal: AbortSignal.abort() }));
+  const large = outcome(semaphore.acquire({ permits: 5 }));
+  await world.settle();
+  expect([refused.state, aborted.state, large.state]).toEqual(['rejected', 'rejected', 'fulfilled']);
+  expect(semaphore.limit).toBe(10);
+});
+
+test.each([
+  [2, 2],
+  [20, 10],
+])('after a setLimit(%i) with an unknown outcome, the object requests %i instead of 10', async (limit, expected) => {
+  const { world, cluster, client } = await standing(10);
+  const semaphore = client.semaphore('api', { limit: 10 });
+  cluster.intercept = (_, message) => message[0] === 'set-limit';
+  const changed = outcome(semaphore.setLimit(limit, { timeout: '1s' }));
+  await world.advance(1100);
+  expect([changed.error, semaphore.limit]).toMatchObject([{ outcome: 'unknown' }, expected]);
 });

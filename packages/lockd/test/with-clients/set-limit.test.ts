@@ -1,0 +1,118 @@
+import type { PermitOptions } from '@lockd/client';
+import { describe, expect, test } from 'vitest';
+import { ignore, range } from './each-fixture.ts';
+import { setUp } from './schedule-fixture.ts';
+
+async function underLoad(limit: number, level?: number) {
+  const scene = await setUp(level);
+  const { cluster, a } = scene;
+  const semaphore = a.semaphore('exports', { limit });
+  const running = new Set<{ readonly held: boolean }>();
+  /** `most` counts the held permits at each start after the change. */
+  const seen = { most: 0, isChanged: false };
+  const ask = (count: number, options: PermitOptions = { wait: '1h' }) => {
+    for (const _ of range(count))
+      semaphore
+        .withPermit(options, async (permit) => {
+          running.add(permit);
+          if (seen.isChanged) seen.most = Math.max(seen.most, [...running].filter(({ held }) => held).length);
+          await cluster.sleep(100);
+          running.delete(permit);
+        })
+        .catch(ignore);
+  };
+  const change = async (to: number) => {
+    await semaphore.setLimit(to);
+    // The functions of earlier grants in the same frame start first.
+    await cluster.sleep(1);
+    seen.isChanged = true;
+  };
+  return { ...scene, semaphore, seen, ask, change };
+}
+
+describe('once setLimit has lowered the limit, it holds for', () => {
+  test('waiters that join the queue again in a new session (guarantee 1)', async () => {
+    const { cluster, a, cutOff, seen, ask, change } = await underLoad(10);
+    ask(100, { wait: Number.POSITIVE_INFINITY });
+    await cluster.advance(50);
+    await cluster.advanceUntil(change(2));
+    const { session } = a;
+    const reconnect = cutOff(a);
+    await cluster.advance('6s');
+    reconnect();
+    await cluster.advance('5s');
+    expect(a.session).not.toBe(session);
+    expect(seen.most).toBe(2);
+  });
+
+  test.each([1, 3])('the requests that were not sent yet, at cluster level %i', async (level) => {
+    const { cluster, seen, ask, change } = await underLoad(10, level);
+    ask(40);
+    await cluster.advanceUntil(change(2));
+    await cluster.advance('3s');
+    expect(seen.most).toBe(2);
+  });
+
+  test('the requests that are made during its round trip', async () => {
+    const { cluster, a, lag, seen, ask, change } = await underLoad(10);
+    ask(10);
+    await cluster.advance(10);
+    lag(a, 10);
+    const changed = change(2);
+    await cluster.advance(5);
+    ask(30);
+    await cluster.advanceUntil(changed);
+    await cluster.advance('3s');
+    expect(seen.most).toBe(2);
+  });
+});
+
+test('a raised limit applies to the waiters, and to those that join the queue again', async () => {
+  const { cluster, a, cutOff, seen, ask, change } = await underLoad(2);
+  ask(100, { wait: Number.POSITIVE_INFINITY });
+  await cluster.advance(50);
+  await cluster.advanceUntil(change(5));
+  await cluster.advance(200);
+  expect(seen.most).toBe(5);
+  const reconnect = cutOff(a);
+  await cluster.advance('6s');
+  seen.most = 0;
+  reconnect();
+  await cluster.advance('5s');
+  expect(seen.most).toBe(5);
+});
+
+test('of overlapping calls of setLimit under load, the last one decides', async () => {
+  const { cluster, semaphore, seen, ask, change } = await underLoad(10);
+  ask(60);
+  await cluster.advanceUntil(Promise.all([semaphore.setLimit(2), change(4)]));
+  await cluster.advance('1s');
+  expect([semaphore.limit, seen.most]).toEqual([4, 4]);
+});
+
+test.each([
+  ['waits', false],
+  ['joins the queue again', true],
+])('a request that %s for more permits than setLimit has left gets LOCKD_LIMIT', async (_, isCut) => {
+  const { cluster, a, b, cutOff, semaphore } = await underLoad(10);
+  const others = b.semaphore('exports', { limit: 10 });
+  const held = await others.acquire({ permits: 10 });
+  // Only the first waiter is refused at once.
+  void others.withPermit(ignore);
+  await cluster.advance(10);
+  const large = semaphore.acquire({ permits: 5, wait: Number.POSITIVE_INFINITY }).catch((error: unknown) => error);
+  await cluster.advance(10);
+  await semaphore.setLimit(2);
+  if (isCut) {
+    const reconnect = cutOff(a);
+    await cluster.advance('6s');
+    reconnect();
+    await cluster.advance('3s');
+  }
+  await held.release();
+  expect(await cluster.advanceUntil(large)).toMatchObject({
+    code: 'LOCKD_LIMIT',
+    lockName: 'exports',
+    message: '"exports" has 2 permits now, fewer than the 5 asked for',
+  });
+});
