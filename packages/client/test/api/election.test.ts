@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { createContext, runInContext } from 'node:vm';
 import type { HeldLock } from '@lockd/client';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { connected, connecting, outcome, soon } from '../support/setup.ts';
 
 /** A leader callback that returns when its signal aborts. */
@@ -124,3 +124,39 @@ test('with the hot reloading example of the development guide, reloaded code lea
   }
   expect(events).toEqual(['1 leads', '1 stops', '2 leads', '2 stops', '3 leads']);
 });
+
+test.each(['once', 'again after a reconnect'])(
+  'a candidate warns of a lasting overload, and keeps campaigning, if its request is sent %s',
+  async (how) => {
+    const { world, cluster, client } = await connected();
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    const warnings = () => warn.mock.calls.map(([message, options]) => `${options?.code} ${String(message)}`);
+    const overload = () => {
+      cluster.intercept = (connection, message) => {
+        if (message[0] === 'acquire') cluster.refuse(connection, message, 'LOCKD_OVERLOADED', true);
+        return message[0] === 'acquire';
+      };
+    };
+    if (how === 'once') overload();
+    else cluster.intercept = (_, message) => message[0] === 'acquire';
+    void client.election('cron').run(untilTold);
+    await world.settle();
+    overload();
+    if (how !== 'once') cluster.breakConnections();
+
+    await world.advance(9000);
+    expect(warnings()).toEqual([]);
+    await world.advance(60_000);
+    expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_OVERLOADED refused by the test\. .* election "cron"/)]);
+    cluster.intercept = undefined;
+    await world.advance(3000);
+    expect(client.election('cron').isLeader).toBe(true);
+
+    overload();
+    cluster.take('cron', 'stolen');
+    await world.advance(9000);
+    expect(warnings()).toHaveLength(1);
+    await world.advance(5000);
+    expect(warnings()).toHaveLength(2);
+  },
+);

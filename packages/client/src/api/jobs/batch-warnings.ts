@@ -1,4 +1,4 @@
-import { isOfClose, LockLost } from '../../errors/errors.ts';
+import { isOfClose, lossAmongCauses } from '../../errors/errors.ts';
 import { errorText, MAX_ITEMS_SHOWN, shortList } from '../../errors/warnings.ts';
 import type { WarningClock } from '../../protocol/warn.ts';
 import { HeldLock } from '../held-lock.ts';
@@ -205,7 +205,7 @@ export class BatchWarnings {
 }
 
 function cureOf(error: unknown): string {
-  if (error instanceof LockLost) return 'Make it safe to repeat';
+  if (lossAmongCauses(error) !== undefined) return 'Make it safe to repeat';
   return isOfClose(error)
     ? 'close() accepts its calls only from the same client and async context, so use one client, and promises instead of callbacks'
     : 'If you have closed its database or queue, close that after lockd';
