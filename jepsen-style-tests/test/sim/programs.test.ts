@@ -299,3 +299,27 @@ describe('a tick that close() interrupts', () => {
     await expect(runProgram(interrupted)).rejects.toMatchObject({ promise: 'an unfinished job is never recorded' });
   });
 });
+
+describe('a candidate is still one after the theft of its term', () => {
+  test.each([
+    ['a library has wrapped the loss', false],
+    ['the fence has refused its write', true],
+  ])('if %s', async (_, isFenced) => {
+    const step = { call: 'interruptedLibrary', name: 'a', outer: 'elect', event: 'theft', ms: 2000, isFenced };
+    await expect(runProgram(program(0, [0, step], [0, { call: 'sleep', ms: 0 }]))).resolves.toBeUndefined();
+  });
+});
+
+describe('a limit that is lowered under load stays low', () => {
+  const step = { call: 'changeLimit', from: 4, to: 1, requests: 14, workMs: 1000, ...ENDLESS };
+
+  test('for requests that overlap the change', async () => {
+    await expect(runProgram(program(10, [0, { ...step, afterMs: 0 }]))).resolves.toBeUndefined();
+  });
+
+  test('after a lost session', async () => {
+    const { clients, tasks } = program(0, [0, { ...step, afterMs: 50 }]);
+    const faults = [{ fault: 'client cut off', client: 0, afterMs: 500, forMs: 20_000 }] as const;
+    await expect(runProgram({ clients, tasks, faults })).resolves.toBeUndefined();
+  });
+});

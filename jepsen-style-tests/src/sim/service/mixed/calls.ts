@@ -3,14 +3,25 @@
  * it in `surface.ts`. A call that takes a lock must go through `underLock`, which reports it to the checks.
  */
 import { type HeldLock, LockdError, LockLost } from '@lockd/client';
+import { StaleToken } from '@lockd/client/fencing';
 import { DEPOSIT_PATHS } from '../../world/fenced-account.ts';
 import { Violation } from '../../world/violation.ts';
+import { CHANGE_LIMIT_ARGS, changeLimit } from './change-limit.ts';
 import * as OPTIONS from './options.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
 import { asJob, asScheduleChange, asTick, underLock } from './requests.ts';
 import { EACH_ARGS, runEach } from './run-each.ts';
-import { clusterName, type Grant, jobOf, releaseTimeoutMsOf, type Scope, THROWN, withSignal } from './scope.ts';
+import {
+  clusterName,
+  type Grant,
+  jobOf,
+  LibraryError,
+  releaseTimeoutMsOf,
+  type Scope,
+  THROWN,
+  withSignal,
+} from './scope.ts';
 
 export interface Call<Args extends OPTIONS.Table = OPTIONS.Table, Options extends OPTIONS.Table = OPTIONS.Table> {
   /** How often the generator picks this call, relative to the other calls. */
@@ -46,6 +57,7 @@ const LIMIT = { limit: [2, 1, 3] } as const;
 const JOB = { ...LOCK, key: ['monday', 'tuesday'] } as const;
 /** The argument that selects one of the locks held by enclosing steps: 0 is the innermost, 1 the next. */
 const ENCLOSING = { up: [0, 0, 1] } as const;
+const LIBRARY = { ms: [2000, 500, 7000], isFenced: [false, true] } as const;
 const WATCHER = { states: [2, 1, 20], pauseMs: [0, 400] } as const;
 /** The latches that generated programs use. One has the same name as a lock, to check that the two do not interfere. */
 const LATCH = {
@@ -279,12 +291,30 @@ const LOCKS = {
         const { client, isClosing, name: who } = scope.actor;
         const election = client.election(prepared.name);
         let terms = 0;
-        await election.run(async (term) => {
+        /** Whether the latest term has ended with a loss, and with no error of the program's own. */
+        let isCandidate = false;
+        const lead = async (term: HeldLock): Promise<void> => {
           if (term.held && !election.isLeader)
             scope.stage.fail(new Violation('elections', `${who} leads without isLeader`));
+          isCandidate = false;
           // Run the body only in the first term. Otherwise a body that always loses leadership would run again forever.
-          if (++terms === 1) await prepared.body(term);
-        }, prepared.options);
+          if (++terms > 1) return;
+          await prepared.body(term).catch((error: unknown) => {
+            isCandidate = term.state === 'lost' && error !== THROWN;
+            throw error;
+          });
+          isCandidate = term.state === 'lost';
+        };
+        try {
+          await election.run(lead, prepared.options);
+        } catch (error) {
+          // The next request may be refused, as in a deadlock.
+          if (error instanceof LockdError && !(error instanceof StaleToken)) isCandidate = false;
+          throw error;
+        } finally {
+          if (isCandidate && !scope.actor.isClosing && prepared.options.signal?.aborted !== true)
+            scope.stage.fail(new Violation('a candidate stays one', `${who} has left the election after a loss`));
+        }
         if (isClosing) throw new Violation('elections', `a candidacy of ${who} that began after close() has resolved`);
       }),
   }),
@@ -503,6 +533,22 @@ const UNDER_A_LOCK = {
     },
   }),
   /**
+   * Passes the innermost lock's signal to a library, whose error ends the body. With `isFenced`, a write under the lost
+   * lock fails first.
+   */
+  library: call({
+    weight: 2,
+    args: LIBRARY,
+    options: {},
+    needsLock: true,
+    async run(scope, { ms, isFenced }) {
+      const { view, lock } = scope.grants[0] as Grant;
+      await scope.run(scope, [{ call: 'follow', up: 0, ms, until: 'signal' }]);
+      if (isFenced && lock?.state === 'lost') throw new StaleToken(lock.name, lock.token, lock.token + 1);
+      if (view.signal.aborted) throw new LibraryError(view.signal.reason);
+    },
+  }),
+  /**
    * Starts `close({ drain })`, then runs the nested steps during the drain. With `reenters`, they run in a re-entrant
    * `withLock()`.
    */
@@ -656,6 +702,27 @@ const OTHERS = {
       };
       const inner = { ...step, call: job, name: 'job', body: [...events[event], ...body] };
       return scope.run(scope, [{ call: outer, name, workMs: 100, heedsSignal: true, body: [inner] }]);
+    },
+  }),
+  /** Calls a library in an election or a job, while `event` happens. */
+  interruptedLibrary: call({
+    weight: 2,
+    args: {
+      ...NAME,
+      ...LIBRARY,
+      outer: ['elect', 'elect', 'schedule', 'once', 'cronJob'],
+      event: ['theft', 'drain', 'none'],
+    },
+    options: {},
+    run(scope, { outer, event, name, ...library }) {
+      const events = {
+        theft: [{ call: 'contend', pick: 0, workMs: 100, rival: { steal: true } }],
+        drain: [{ call: 'drain', drain: 300, reenters: false }],
+        none: [],
+      };
+      const own = { elect: {}, schedule: { forMs: 1200 }, once: { key: 'library' }, cronJob: { key: 'library' } };
+      const body = [...events[event], { ...library, call: 'library' }];
+      return scope.run(scope, [{ call: outer, name, workMs: 0, body, ...own[outer] }]);
     },
   }),
   /** Simulates work that ignores all abort signals. */
@@ -833,6 +900,7 @@ const OTHERS = {
       return scope.actor.client.semaphore(name, { limit }).setLimit(limit, withSignal(scope, options));
     },
   }),
+  changeLimit: call({ weight: 1, args: CHANGE_LIMIT_ARGS, options: OPTIONS.CALL, run: changeLimit }),
   countDown: call({
     weight: 1,
     args: { ...LATCH, part: ['one', 'two'] },
@@ -867,7 +935,7 @@ const OTHERS = {
 
 export const CALLS = { ...LOCKS, ...UNDER_A_LOCK, ...DEPOSITS, ...BATCHES, ...OTHERS };
 
-/** Runs steps in order. A step that fails does not stop the next one, except for `throw`, which ends the body. */
+/** Runs steps in order. A step that fails does not stop the next one, except for `throw` and `library`, which end the body. */
 export async function runSteps(scope: Scope, steps: readonly Step[] = []): Promise<void> {
   const { stage, actor } = scope;
   for (const step of steps) {
@@ -876,7 +944,7 @@ export async function runSteps(scope: Scope, steps: readonly Step[] = []): Promi
     try {
       await definition.run(scope, step as never);
     } catch (error) {
-      if (step.call === 'throw') throw error;
+      if (step.call === 'throw' || step.call === 'library') throw error;
       failure = error;
     }
     try {

@@ -22,6 +22,8 @@ const CENTRAL: ReadonlySet<string> = new Set([
   'contend',
   'once',
   'enclosedJob',
+  'interruptedLibrary',
+  'changeLimit',
   'batch',
   'each',
   'concurrency',

@@ -1,7 +1,7 @@
 import { LockdError } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
 import type { Step } from './program.ts';
-import { type Actor, CANCELLED, THROWN } from './scope.ts';
+import { type Actor, CANCELLED, LibraryError, THROWN } from './scope.ts';
 
 /** Error codes that no program should ever cause. */
 const NEVER: ReadonlySet<string> = new Set(['LOCKD_INVALID', 'LOCKD_PROTOCOL', 'LOCKD_UNAUTHORIZED']);
@@ -12,6 +12,7 @@ const NEVER: ReadonlySet<string> = new Set(['LOCKD_INVALID', 'LOCKD_PROTOCOL', '
  */
 export function refusalOf(actor: Actor, step: Step, error: unknown): LockdError | undefined {
   if (error === undefined || error === CANCELLED || error === THROWN) return undefined;
+  if (error instanceof LibraryError) return refusalOf(actor, step, error.cause);
   // `each` rejects with the errors of its items.
   if (error instanceof AggregateError) return error.errors.map((each) => refusalOf(actor, step, each)).find(Boolean);
   // A lost Web Lock rejects with an `AbortError` whose `cause` is the SDK's error.

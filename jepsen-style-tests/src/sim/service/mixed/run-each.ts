@@ -3,7 +3,7 @@ import { type EachLock, LockLost, type Tick } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
 import type { BatchBook, EachCall, ItemRun } from './batch-book.ts';
 import type { Drawn, EACH, Table } from './options.ts';
-import { clusterName, type Grant, type JobRun, jobOf, type Scope, THROWN } from './scope.ts';
+import { clusterName, type Grant, type JobRun, jobOf, LibraryError, type Scope, THROWN } from './scope.ts';
 
 export const EACH_ARGS = {
   list: ['array', 'generator', 'async generator', 'ended by close()'],
@@ -17,6 +17,8 @@ export const EACH_ARGS = {
   nestsOnce: [false, true],
   /** The signal that ends an item's work early. */
   follows: [false, false, 'item', 'tick'],
+  /** Whether an item passes that signal to a library, which throws its own error. */
+  callsLibrary: [false, true],
   /** How the client that begins a list closes. A client that continues the list stays. */
   close: [{ drain: 1000 }, false, false, false, { drain: 0 }, { drain: 8000 }, { force: true }],
   closesAfterMs: [300, 0, 1000],
@@ -88,6 +90,7 @@ export async function runEach(scope: Scope, step: EachStep): Promise<void> {
 
   const sleep = async (ms: number, signal: AbortSignal | undefined): Promise<void> => {
     await stage.sleep(ms, signal);
+    if (step.callsLibrary && signal?.aborted === true) throw new LibraryError(signal.reason);
     // Without `trackHolding`, a job that follows the signal of another lock must throw.
     if (actor.options.trackHolding === false) signal?.throwIfAborted();
   };

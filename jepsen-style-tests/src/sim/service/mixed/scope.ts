@@ -151,6 +151,13 @@ export const CANCELLED: Error = new Error('cancelled by the program');
 /** The error that the `throw` step throws. It ends the innermost lock callback. */
 export const THROWN: Error = new Error('thrown by the program');
 
+/** The error of a library, such as ofetch or execa, that has the reason of an abort as its `cause`. */
+export class LibraryError extends Error {
+  constructor(cause: unknown) {
+    super('the request of a library has failed', { cause });
+  }
+}
+
 export function clusterName({ options }: Actor, name: string): string {
   return `${options.prefix ?? ''}${name}`;
 }
