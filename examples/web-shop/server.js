@@ -3,6 +3,7 @@
 import { createServer } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import { embed, LockdError } from 'lockd';
+import { createShutdown } from 'lockd/shutdown';
 
 const { LOCKD_PEERS, LOCKD_SECRET, LOCKD_FAILURE_DOMAIN, LOCKS_PORT, HOST, PORT = 3000, DATABASE_URL } = process.env;
 // 3 is for persistent disks, which the pods of a Kubernetes Deployment do not have.
@@ -53,18 +54,17 @@ function failure(error) {
   return isUnavailable ? [503, 'try again'] : [500, 'internal error'];
 }
 
-// Each response ends its connection. A keep-alive connection would outlast `server.close()`, and keep bringing orders
-// while lockd closes. docs/guides/shutdown.md shows how to end connections only during the shutdown.
 const server = createServer((request, response) => {
   void route(request)
     .catch(failure)
-    .then(([status, text]) => response.writeHead(status, { connection: 'close' }).end(text));
+    .then(([status, text]) => response.writeHead(status).end(text));
 }).listen(PORT, HOST);
 
+// Accepted orders still get the lock, and the handover of this instance's vote runs meanwhile.
+const close = createShutdown({ client: locks, servers: [server], handover: '8s' });
+
 async function shutDown() {
-  void locks.cluster.leave(); // the handover runs while the server drains
-  await Promise.race([new Promise((done) => server.close(done)), pause(4000)]); // accepted orders still need the lock
-  await locks.close({ drain: '3s', handover: '8s' });
+  await close();
   process.exit(0);
 }
 

@@ -118,7 +118,7 @@ function useProject(framework, isNewest, libraries) {
   return project;
 }
 
-function testTypes(project) {
+function testTypes(project, entryPoint = project.framework) {
   test('a typed program with the test cluster compiles and runs, as an ES module and as CommonJS', async () => {
     const program = TYPED_PROGRAMS[project.framework];
     await project.compile({ 'typed.mts': program, 'typed.cts': program }, '--declaration');
@@ -127,7 +127,7 @@ function testTypes(project) {
   });
 
   test('the declarations compile without skipLibCheck', FULL, async () => {
-    const source = `export * from 'lockd/${project.framework}';`;
+    const source = `export * from 'lockd/${entryPoint}';`;
     expect(await project.compile({ 'entry.mts': source, 'entry.cts': source }, '--skipLibCheck', 'false')).toBe('');
   });
 }
@@ -239,7 +239,8 @@ function testRequestDrain(start) {
 }
 
 describe('Express', () => {
-  const project = useProject('express', true, ['express@5', 'pg@8', 'pino@10', 'ws@8']);
+  const project = useProject('express', true, ['express@5', '@types/express@5', 'pg@8', 'pino@10', 'ws@8']);
+  testTypes(project, 'shutdown');
 
   test("the guide's application loses nothing in a deploy, with every kind of work at once", async () => {
     await expectDeployToLoseNothing(project, ['guide-express.mjs']);

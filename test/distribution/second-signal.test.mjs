@@ -42,17 +42,16 @@ beforeAll(async () => {
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 /** Starts the first program of a page in its own process group, and waits until a job runs. */
-async function start({ page = GUIDE, job = 'plainJob', launcher = [], listen = 'process.on(', isLong = false }) {
+async function start({ page = GUIDE, job = 'plainJob', launcher = [], listen = 'process.on(', option = '' }) {
   const cwd = mkdtempSync(join(project, 'app-'));
   const port = await reservePorts(2);
   const dataDir = JSON.stringify(mkdtempSync(join(project, 'data-')));
-  const [first, second] = snippetsOf(page, pages.get(page)).map(({ text }) => text);
-  // The page's second handler replaces its first.
-  const program = (isLong ? first.split('async function shutDown')[0] + second : first)
-    .replace("'this-machine'", `'this-machine', port: ${port}, dataDir: ${dataDir}`)
+  const program = snippetsOf(page, pages.get(page))[0]
+    .text.replace("'this-machine'", `'this-machine', port: ${port}, dataDir: ${dataDir}`)
     .replace('listen(3000)', "listen(0, '127.0.0.1')")
     // The test decides when the job ends, however busy the machine is.
     .replace("drain: '3s'", "drain: '1m'")
+    .replace('servers: [server]', `$&, drain: '1m', ${option}`)
     .replace('process.on(', listen);
   const schedule = `const tested = locks.schedule('tested', ((new Date().getSeconds() + 2) % 60) + ' * * * * *', ${job})`;
   writeFileSync(join(cwd, 'main.mjs'), `${program}${JOBS}${schedule}\n`);
@@ -89,8 +88,8 @@ describe.skipIf(process.platform === 'win32')('the documented shutdown handler',
     await app.expectGracefulEnd();
   });
 
-  test('for deploys that remove instances lets a job with execa finish', async () => {
-    const app = await start({ isLong: true, job: 'execaJob' });
+  test('with a handover lets a job with execa finish', async () => {
+    const app = await start({ option: "handover: '8s'", job: 'execaJob' });
     app.run.child.kill('SIGTERM');
     await app.expectGracefulEnd();
   });

@@ -42,10 +42,8 @@ function express() {
       ...withWhole,
       '...lockOptions': '$&, ...whole.place',
       'export const service': 'const worker = whole.startWork(locks)\n$&',
-      // The handover and the worker are added as in docs/guides/shutdown.md.
-      'await Promise.race([': 'locks.cluster.leave()\n$&Promise.all([',
-      ', sleep(4000)': ', worker.close()]), sleep(whole.NEVER_MS)',
-      "{ drain: '3s' })": "{ drain: '1h', handover: '1h' })\nawait whole.closePool()",
+      'servers: [server]': "$&, stopWorkers: () => worker.close(), handover: '1h', ...whole.limits",
+      'exitOnSignals(close)': 'exitOnSignals(() => close().then(whole.closePool))',
     }),
     ...fileOf(WEB_SERVICE, 'express.ts', {
       ...withWhole,

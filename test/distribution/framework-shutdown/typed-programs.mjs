@@ -1,5 +1,27 @@
 // Programs that are compiled against the archive's declarations, as ES modules and as CommonJS, and then run.
 
+const express = `
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createSecureServer } from 'node:http2';
+import express from 'express';
+import { LockdError } from 'lockd';
+import { type CreateShutdownOptions, createShutdown } from 'lockd/shutdown';
+import { testCluster } from 'lockd/testing';
+import { pino } from 'pino';
+
+void testCluster().then(async (cluster) => {
+  const [app, client] = [express(), await cluster.embed()];
+  // @ts-expect-error An application is not a server.
+  assert.throws(() => createShutdown({ client, servers: [app] }), LockdError);
+  const server = app.listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const options: CreateShutdownOptions = { client, servers: [server, createSecureServer()], log: pino() };
+  await createShutdown({ ...options, stopWorkers() { server.unref(); } })();
+  await assert.rejects(client.withLock('a', () => {}), { code: 'LOCKD_CLOSED' });
+  console.log('checked');
+});`;
+
 const fastify = `
 import assert from 'node:assert/strict';
 import Fastify from 'fastify';
@@ -60,4 +82,4 @@ void testCluster().then(async (cluster) => {
   console.log('checked');
 });`;
 
-export const TYPED_PROGRAMS = { fastify, nestjs };
+export const TYPED_PROGRAMS = { express, fastify, nestjs };
