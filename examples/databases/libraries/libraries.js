@@ -1,13 +1,16 @@
 // Opens a database with each library, as an application does. `place` is the server's socket, or a SQLite file.
-//
-// `transaction(body)` calls `body` with the variables that the library's snippet in docs/guides/fencing.md uses.
-// `outside` has the same variables, with the pool in place of the transaction.
+// `Library` in ../src/libraries.ts describes the results.
 import { createRequire } from 'node:module';
 
 const require = createRequire(import.meta.url);
 const pgOptions = (host) => ({ host, user: 'postgres', database: 'postgres' });
 const mysqlOptions = (socketPath) => ({ socketPath, user: 'root', database: 'test' });
-const pgPool = (place) => new (require('pg').Pool)(pgOptions(place));
+const ignore = () => {};
+// The error listeners are those of the guide.
+const pgPool = (place) =>
+  new (require('pg').Pool)(pgOptions(place))
+    .on('error', ignore)
+    .on('connect', (connection) => connection.on('error', ignore));
 const postgresJs = (place) => require('postgres').default({ ...pgOptions(place), onnotice() {} });
 const betterSqlite = (place) => new (require('better-sqlite3'))(place);
 
@@ -74,16 +77,18 @@ async function typeorm(options, version = 'typeorm') {
   };
 }
 
-function prisma(provider, adapter) {
-  const db = new (require(`./node_modules/.generated/${provider}`).PrismaClient)({ adapter });
+function prisma(provider, options, adapter) {
+  // The guide's option must override this `timeout`. It stands for the default of 5 s, because the bank's freezes are short.
+  const transactionOptions = { maxWait: 20_000, timeout: 500 };
+  const db = new (require(`./node_modules/.generated/${provider}`).PrismaClient)({ adapter, transactionOptions });
   return {
-    transaction: (body) => db.$transaction((tx) => body({ tx }), { maxWait: 20_000, timeout: 20_000 }),
+    transaction: (body) => db.$transaction((tx) => body({ tx }), options),
     outside: { tx: db },
     close: () => db.$disconnect(),
   };
 }
 
-export const LIBRARIES = {
+export const librariesWith = (prismaOptions) => ({
   postgresql: {
     pg(place) {
       const pool = pgPool(place);
@@ -93,7 +98,8 @@ export const LIBRARIES = {
       const db = postgresJs(place);
       return { transaction: (body) => db.begin((tx) => body({ tx })), outside: { tx: db }, close: () => db.end() };
     },
-    Prisma: (place) => prisma('postgresql', new (require('@prisma/adapter-pg').PrismaPg)(pgOptions(place))),
+    Prisma: (place) =>
+      prisma('postgresql', prismaOptions, new (require('@prisma/adapter-pg').PrismaPg)(pgOptions(place))),
     Knex: (place) => knex('pg', pgOptions(place)),
     Kysely: (place) => kysely('PostgresDialect', { pool: pgPool(place) }),
     TypeORM: (place) => typeorm({ type: 'postgres', host: place, username: 'postgres', database: 'postgres' }),
@@ -106,7 +112,8 @@ export const LIBRARIES = {
       const pool = require('mysql2/promise').createPool(mysqlOptions(place));
       return driver(pool, () => pool.getConnection());
     },
-    Prisma: (place) => prisma('mysql', new (require('@prisma/adapter-mariadb').PrismaMariaDb)(mysqlOptions(place))),
+    Prisma: (place) =>
+      prisma('mysql', prismaOptions, new (require('@prisma/adapter-mariadb').PrismaMariaDb)(mysqlOptions(place))),
     Knex: (place) => knex('mysql2', mysqlOptions(place)),
     Kysely: (place) => kysely('MysqlDialect', { pool: require('mysql2').createPool(mysqlOptions(place)) }),
     TypeORM: (place) => typeorm({ type: 'mysql', socketPath: place, username: 'root', database: 'test' }),
@@ -120,7 +127,11 @@ export const LIBRARIES = {
       return { transaction: async (body) => db.transaction(() => body({ db }))(), close: () => db.close() };
     },
     Prisma: (place) =>
-      prisma('sqlite', new (require('@prisma/adapter-better-sqlite3').PrismaBetterSqlite3)({ url: `file:${place}` })),
+      prisma(
+        'sqlite',
+        prismaOptions,
+        new (require('@prisma/adapter-better-sqlite3').PrismaBetterSqlite3)({ url: `file:${place}` }),
+      ),
     'Knex with better-sqlite3': (place) => knex('better-sqlite3', { filename: place }),
     'Knex with sqlite3': (place) => knex('sqlite3', { filename: place }),
     Kysely: (place) => kysely('SqliteDialect', { database: betterSqlite(place) }),
@@ -132,4 +143,4 @@ export const LIBRARIES = {
       return drizzle('better-sqlite3', db, () => db.close());
     },
   },
-};
+});
