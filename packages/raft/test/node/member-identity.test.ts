@@ -13,8 +13,9 @@ const FIRST_INDEX = 1000;
 
 /** A cluster whose log begins with a snapshot, as in production. That snapshot registers no directory. */
 class Site extends Cluster {
-  constructor() {
-    super({ firstIndex: () => ({ index: FIRST_INDEX }), initialCluster: [], seeds: IDS }, { syncDelayMs: () => 1 });
+  constructor(options?: Partial<DriverOptions>) {
+    const firstIndex = () => ({ index: FIRST_INDEX });
+    super({ firstIndex, initialCluster: [], seeds: IDS, ...options }, { syncDelayMs: () => 1 });
   }
 
   node(id: string): TestNode {
@@ -166,6 +167,27 @@ describe('before its admission', () => {
     },
   );
 
+  test("a newcomer that has only the first entry of its admission's term does not campaign (guarantees 1 and 2)", async () => {
+    const site = new Site({ raft: { maxAppendBytes: 1, maxInflightMessages: 1 } });
+    await site.found(IDS, 'n2');
+    await site.grow('n4', 'n5');
+    await site.remove('n3');
+    site.network.filter = (_from, to, payload) =>
+      to !== 'n3' ||
+      payload.kind !== 'raft' ||
+      payload.message.type !== 'append-request' ||
+      payload.message.previousIndex !== FIRST_INDEX + 1;
+    await site.admit('n3');
+    const { driver } = site.node('n3');
+    expect([driver.status().lastIndex, driver.lastTerm()]).toEqual([
+      FIRST_INDEX + 1,
+      site.node('n1').driver.lastTerm(),
+    ]);
+    site.isolate('n2', 'n3');
+    await site.start('n2');
+    expect(await site.everLeads('n3')).toBe(false);
+  });
+
   test('a newcomer refuses a leader of a term before its admission', async () => {
     const site = new Site();
     await site.found(IDS);
@@ -309,6 +331,23 @@ describe("after its successor's registration", () => {
       expect(await acknowledge()).toEqual(['on two of five']);
     },
   );
+
+  test('a member that learns of a replacement from a snapshot knows the successor (guarantee 9)', async () => {
+    const site = new Site({ snapshotMinRecords: 8, snapshotRatio: 0, keepLogRecords: 0 });
+    await site.found(['n1', 'n2', 'n3', 'n4', 'n5']);
+    site.network.filter = (from, to) => from !== 'n2' && to !== 'n2';
+    await site.remove('n3');
+    await site.grow('n3');
+    for (let count = 0; count < 40; count++) {
+      propose(site.node('n1'), 'granted');
+      await site.clock.advance(50);
+    }
+    const { driver } = site.node('n2');
+    expect(site.node('n1').driver.progressOf(nodeId('n2'))?.baseIndex).toBeGreaterThan(driver.status().lastIndex);
+    site.network.filter = () => true;
+    await site.clock.advance(3000);
+    expect(driver.instanceOf(nodeId('n3'))).toBe(site.identity('n3').instanceId);
+  });
 
   test("a predecessor's refusals do not keep a leader without a quorum in office", async () => {
     const site = new Site();

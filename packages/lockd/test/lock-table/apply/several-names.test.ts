@@ -57,10 +57,13 @@ test('an acquireAll does not overtake an earlier one, although all its names are
   expect(fixture.holders('z')).toEqual([]);
 });
 
-test('a caller does not overtake an acquireAll that waits for none of its locks (guarantee 5)', () => {
-  const { a, b, c } = three();
-  a.acquire('x');
-  b.acquireAll(['x', 'y']);
-  const { handle } = c.acquire('z');
-  expect(c.acquire('y', 1000, { holding: [handle] })).toMatchObject({ waiting: 2 });
-});
+test.each(['exclusive', 'shared'] as const)(
+  'a caller does not overtake an acquireAll that waits for none of its locks, if those are %s (guarantee 5)',
+  (mode) => {
+    const { a, b, c } = three();
+    a.acquire('x');
+    b.acquireAll(['x', 'y']);
+    const { handle } = c.acquire('z', 0, { mode });
+    expect(c.acquire('y', 1000, { holding: [handle] })).toMatchObject({ waiting: 2 });
+  },
+);
