@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest';
 import { simulateLives } from '../../src/sim/lives/simulation.ts';
 
+/** The recorded seeds reach their situations only with these. */
+const limits = { calm: ['predecessors', 'compaction'] };
+
 // The bugs in `planted/bugs/identity.ts` show that the checks of this simulation can fail.
 test.for([1, 2, 3, 4])(
   "a standalone cluster keeps its locks and finishes the manual's procedures, with one to three faults at their steps (seed %d)",
@@ -14,7 +17,7 @@ test.for([1, 2, 3, 4])(
 );
 
 test('a member tries each listed address of a peer while a replaced machine probes from another one', async () => {
-  expect((await simulateLives({ seed: 301_010, world: 'lives' })).failure).toBeUndefined();
+  expect((await simulateLives({ seed: 301_010, world: 'lives', limits })).failure).toBeUndefined();
 }, 240_000);
 
 test.for([
@@ -27,7 +30,7 @@ test.for([
   ['a node still has the removal of an interrupted command', 401_295],
   ['the autopilot must replace an empty node that is connected', 400_947],
 ] as const)('the operator finishes a life in which %s', { timeout: 240_000 }, async ([, seed]) => {
-  expect((await simulateLives({ seed, world: 'lives' })).failure).toBeUndefined();
+  expect((await simulateLives({ seed, world: 'lives', limits })).failure).toBeUndefined();
 });
 
 test('a life is reproducible from its seed, also while its trace is printed', async () => {

@@ -84,6 +84,15 @@ export class Faults {
     for (const { drawn } of this.#armed.splice(0)) this.#strike(drawn, undefined);
   }
 
+  /** Makes running machines seem lost for a while, mostly for longer than their replacement takes. */
+  hide(machines: readonly Machine[], chance: Chance): void {
+    const lastsUs = chance.pick([200_000, 2 * SECOND_US, 4 * SECOND_US, 6 * SECOND_US]);
+    const how = chance.pick(['cut', 'cut', 'freeze', 'both']);
+    this.#lasts(lastsUs);
+    if (how !== 'freeze') this.#isolate(machines, lastsUs);
+    if (how !== 'cut') for (const machine of machines) machine.stall(how === 'both' ? lastsUs / 2 : lastsUs);
+  }
+
   onCommand(): void {
     this.#reach('command', undefined);
   }

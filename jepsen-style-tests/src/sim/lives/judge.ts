@@ -6,6 +6,7 @@ import { LogTrace } from '../service/log-trace.ts';
 import { Truth, type TruthEvents } from '../service/truth.ts';
 import type { RunParts } from '../world/run.ts';
 import { Violation } from '../world/violation.ts';
+import { Directories } from './directories.ts';
 import type { Machine } from './machine.ts';
 
 /** What a data directory has ever stored, and the names for which it has voted, by term. */
@@ -20,6 +21,7 @@ interface Promises {
  */
 export class Judge implements TruthEvents {
   readonly truth: Truth;
+  readonly directories: Directories = new Directories();
   readonly #entries = new Map<number, { readonly term: number; readonly hash: number; readonly by: string }>();
   readonly #leaders = new Map<number, Machine>();
   readonly #promises = new Map<Machine, Promises>();
@@ -34,7 +36,9 @@ export class Judge implements TruthEvents {
     this.#held = [...this.#held.filter(({ held }) => held), lock];
   }
 
-  onTransition(machine: Machine, { type, state }: TraceEvent): void {
+  onTransition(machine: Machine, event: TraceEvent): void {
+    const { type, state } = event;
+    this.directories.onTransition(machine, event);
     const promises = this.#promises.get(machine) ?? { storedIndex: 0, votes: new Map() };
     this.#promises.set(machine, promises);
     promises.storedIndex = Math.max(promises.storedIndex, state.stableIndex);
@@ -53,6 +57,7 @@ export class Judge implements TruthEvents {
 
   applies({ label }: Machine, index: number, term: number, entry: Uint8Array): void {
     const hash = fingerprint(entry);
+    if (!this.#entries.has(index)) this.directories.committed(index, term, entry);
     const first = this.#entries.get(index) ?? { term, hash, by: label };
     this.#entries.set(index, first);
     if (first.term !== term || first.hash !== hash)

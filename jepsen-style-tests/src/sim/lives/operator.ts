@@ -26,6 +26,8 @@ export interface OperatorContext extends RunParts {
   readonly internet: Internet;
   readonly site: Site;
   readonly onCommand: () => void;
+  /** Called when `member remove` reports success. */
+  readonly onRemoved: (name: string) => void;
 }
 
 /** Runs the admin commands as the CLI does, at any member's client port, and waits for their results. */
@@ -128,7 +130,7 @@ export class Operator {
   }
 
   async #send(machine: Machine, op: string, args: Readonly<Record<string, unknown>>): Promise<AdminAnswer | undefined> {
-    const { world, internet, counters, onCommand } = this.#context;
+    const { world, internet, counters, onCommand, onRemoved } = this.#context;
     const { service, host, label } = machine;
     this.log('sends', `${op} ${JSON.stringify(args)} to ${label}`);
     const link = new RawLink(world, internet, this.#process, { host: HOST, node: host });
@@ -144,6 +146,7 @@ export class Operator {
       }
     }
     link.close();
+    if (op === 'member-remove' && answer?.ok === true) onRemoved(String(args['name']));
     if (answer?.ok === false) {
       this.#lastRefusal = `${op}: ${answer.message}`;
       this.log('is refused', this.#lastRefusal);

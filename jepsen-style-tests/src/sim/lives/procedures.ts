@@ -30,6 +30,10 @@ export interface ProceduresContext {
   readonly operator: Operator;
   readonly counters: Counters;
   readonly hasAutopilot: boolean;
+  /** Whether the operator may take a machine for lost that still runs. */
+  readonly hasFalseLosses: boolean;
+  /** Cuts machines off, or freezes them. */
+  readonly hide: (machines: readonly Machine[], chance: Chance) => void;
   readonly onRetired: (machine: Machine) => void;
 }
 
@@ -39,12 +43,15 @@ export class Procedures {
   readonly #site: Site;
   readonly #operator: Operator;
   readonly #chance: Chance;
+  /** A stream of its own, so that a life is otherwise the same without false losses. */
+  readonly #lossChance: Chance;
 
   constructor(context: ProceduresContext, chance: Chance) {
     this.#context = context;
     this.#site = context.site;
     this.#operator = context.operator;
     this.#chance = chance;
+    this.#lossChance = chance.split('false losses');
   }
 
   async bootstrap(): Promise<void> {
@@ -192,7 +199,19 @@ export class Procedures {
     const site = this.#site;
     const candidates = site.members.filter((machine) => site.hasQuorumWithout([machine]));
     const founders = candidates.filter((machine) => site.isFounder(machine));
-    return this.#chance.pick(founders.length > 0 && this.#chance.oneIn(2) ? founders : candidates);
+    const chosen = this.#chance.pick(founders.length > 0 && this.#chance.oneIn(2) ? founders : candidates);
+    const leader = candidates.find((machine) => machine === site.leader);
+    return this.#context.hasFalseLosses && this.#lossChance.oneIn(3) ? (leader ?? chosen) : chosen;
+  }
+
+  /** Leaves these machines running. A member that the quorum can spare may miss the replacement with them. */
+  #loseFalsely(machines: readonly Machine[]): void {
+    const site = this.#site;
+    const chance = this.#lossChance;
+    const { counters, hide } = this.#context;
+    counters.add(machines.some((each) => each === site.leader) ? 'running leader replaced' : 'running member replaced');
+    const spare = site.present.filter((each) => !machines.includes(each) && site.hasQuorumWithout([...machines, each]));
+    hide([...machines, ...chance.sample(spare, chance.oneIn(3) ? 0 : 1)], chance);
   }
 
   async #replace(lost: readonly Machine[]): Promise<void> {
@@ -201,9 +220,13 @@ export class Procedures {
     const keepsAddress = this.#chance.oneIn(hasAutopilot ? 2 : 5);
     const wereRegistered = lost.every((machine) => this.#isRegistered(machine));
     const hosts = keepsAddress ? lost.map(({ host }) => host) : site.takeHosts(lost.length);
+    const isFalseLoss = this.#context.hasFalseLosses && !keepsAddress && !this.#lossChance.oneIn(4);
+    const running = lost.filter(({ isUp }) => isFalseLoss && isUp);
+    if (running.length > 0) this.#loseFalsely(running);
     for (const machine of lost) {
       site.retire(machine);
-      machine.crash(this.#chance.oneIn(2));
+      if (running.includes(machine)) machine.isEnabled = true;
+      else machine.crash(this.#chance.oneIn(2));
     }
     const successors = lost.map(({ name }, at) => site.newMachine(name, hosts[at] as string));
     site.members = [...site.members, ...successors];

@@ -8,6 +8,7 @@ import { FaultInjector } from '../world/fault-injector.ts';
 import { activeNoise, limited, type NoiseSources } from '../world/noise.ts';
 import { type Run, type RunParts, runOnce } from '../world/run.ts';
 import { AnchorClient, WorkerClient } from './clients.ts';
+import { DeposedLeaders } from './deposed-leaders.ts';
 import { Faults, LIFE_FAULTS } from './faults.ts';
 import { Judge } from './judge.ts';
 import type { Machine, MachineContext } from './machine.ts';
@@ -38,17 +39,22 @@ interface LifeProfile {
   readonly hasReturns: boolean;
   readonly hasAutopilot: boolean;
   readonly hasSmallAppends: boolean;
+  readonly hasFalseLosses: boolean;
+  readonly compactsAfter: number | undefined;
 }
 
 const NOISE: NoiseSources<LifeProfile> = {
   returns: () => ({ hasReturns: false }),
   autopilot: () => ({ hasAutopilot: false }),
   appends: () => ({ hasSmallAppends: false }),
+  predecessors: () => ({ hasFalseLosses: false }),
+  compaction: () => ({ compactsAfter: undefined }),
 };
 
 /**
- * Runs the life of a standalone cluster with production's settings: its bootstrap, and several procedures of the
- * manual. Faults are few, because elections and snapshots erase the state in which a quiet cluster lives for months.
+ * Runs the life of a standalone cluster: its bootstrap, and several procedures of the manual. Faults are few, and most
+ * lives have production's settings, because elections and snapshots erase the state in which a quiet cluster lives for
+ * months.
  */
 export function simulateLives(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
   const { seed, limits = {} } = request;
@@ -62,6 +68,8 @@ export function simulateLives(request: SimulationRequest, print?: Print): Promis
     hasReturns: !chance.oneIn(4),
     hasAutopilot: chance.oneIn(5),
     hasSmallAppends: chance.oneIn(2),
+    hasFalseLosses: chance.oneIn(2),
+    compactsAfter: chance.pick([8, 30, undefined, undefined, undefined]),
   };
   const profile = limited(drawn, NOISE, request);
   const drawing = { ...profile, noise: activeNoise(profile, NOISE) };
@@ -78,6 +86,8 @@ class Life implements Run {
   readonly #procedures: Procedures;
   readonly #injector: FaultInjector;
   readonly #faults: Faults;
+  readonly #judge: Judge;
+  readonly #deposed: DeposedLeaders;
   readonly #anchor: AnchorClient;
   readonly #workers: readonly WorkerClient[];
 
@@ -97,6 +107,7 @@ class Life implements Run {
       internet,
       onTransition: (machine, event) => {
         judge.onTransition(machine, event);
+        this.#deposed.onTransition(event);
         this.#faults.onTransition(machine, event);
       },
       applies: (machine, index, term, entry) => judge.applies(machine, index, term, entry),
@@ -104,7 +115,8 @@ class Life implements Run {
     };
     const site = new Site(profile.nodes, machines, chance.split('site'));
     const onCommand = (): void => this.#faults.onCommand();
-    const operator = new Operator({ ...parts, internet, site, onCommand }, chance.split('operator'));
+    const onRemoved = (name: string): void => judge.directories.requireConfirmedRemoval(name);
+    const operator = new Operator({ ...parts, internet, site, onCommand, onRemoved }, chance.split('operator'));
     const onRetired = (machine: Machine): void => this.#planReturn(machine);
     // No fault comes by the clock, so the schedule is empty.
     const schedule = { enabled: [], everyUs: 0, untilUs: 0, chance, ambushChance: chance.split('faults'), limits };
@@ -112,7 +124,11 @@ class Life implements Run {
     this.#site = site;
     this.#operator = operator;
     this.#injector = injector;
-    this.#procedures = new Procedures({ ...profile, site, operator, counters, onRetired }, chance.split('procedures'));
+    this.#judge = judge;
+    this.#deposed = new DeposedLeaders({ ...parts, internet, site });
+    const hide: Faults['hide'] = (hidden, itsChance) => this.#faults.hide(hidden, itsChance);
+    const procedures = { ...profile, site, operator, counters, hide, onRetired };
+    this.#procedures = new Procedures(procedures, chance.split('procedures'));
     this.#faults = new Faults({ ...profile, world, internet, injector, site, operator });
     const clients = {
       ...parts,
@@ -147,6 +163,7 @@ class Life implements Run {
         const odds = procedure === undefined ? FAULT_ODDS.bootstrap : (FAULT_ODDS[procedure] ?? FAULT_ODDS.other);
         for (; faults > 0 && (number === procedures || chance.perMille(odds)); faults -= 1) this.#arm(number);
         await (procedure === undefined ? this.#procedures.bootstrap() : this.#procedures.perform(procedure));
+        this.#compareDirectories();
         await this.#operator.until('the first grant', () => this.#anchor.isHolding);
         if (number === procedures) this.#faults.strikeRest();
         await this.#operator.sleep(chance.pick([0, 50, 500]));
@@ -161,6 +178,7 @@ class Life implements Run {
       await this.#procedures.complete();
       const sinceUs = this.#world.nowUs;
       await this.#operator.until('the last grants', () => this.#workers.every(({ servedUs }) => servedUs >= sinceUs));
+      this.#compareDirectories();
       await this.#anchor.release();
     });
   }
@@ -168,6 +186,11 @@ class Life implements Run {
   abandon(): void {
     for (const client of [this.#anchor, ...this.#workers]) client.finish();
     this.#operator.leave();
+    this.#deposed.leave();
+  }
+
+  #compareDirectories(): void {
+    for (const machine of this.#site.present) this.#judge.directories.compare(machine);
   }
 
   #arm(procedure: number): void {
