@@ -2,6 +2,7 @@
 import type { ConnectOptions } from '@lockd/client';
 import type { ClientMessage } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
+import { REDIS_PORT, type RedisPort } from '../../src/api/redis-port.ts';
 import { redisForLocks } from '../../src/redis/index.ts';
 import type { ScriptedCluster } from '../support/scripted-cluster.ts';
 import type { ScriptedConnection } from '../support/scripted-connection.ts';
@@ -377,19 +378,71 @@ test('a setLimit() that waits for an earlier one ends with the session', async (
   ]);
 });
 
-test.for([1, 2])("a holder's extend does not wait behind another caller's SET (%d at once)", async (count) => {
-  const { world, cluster, client, redis, set, byValue, now } = await open();
-  // This lock keeps the lost session from being closed at once.
-  await now(client.acquire('b', { lockDelay: '1s' }));
-  await now(redis.set('a', 'mine', 'PX', 20_000, 'NX'));
-  cluster.intercept = (_, [type]) => type === 'redis-release';
-  outcome(byValue(DELETE, 'other'));
-  await world.settle();
-  world.clock.freeze(16_000);
-  await world.advance(1);
-  const acquire = outcome(set('other'));
-  const extensions = Array.from({ length: count }, () => outcome(byValue(EXTEND)));
-  await world.advance(1000);
-  expect(acquire.state).toBe('pending');
-  expect(extensions.map(({ value }) => value)).toEqual(Array(count).fill(1));
+describe("a holder's extend", () => {
+  /** The adapter holds `a`. Another caller's release is in doubt, and its next SET waits for that. */
+  async function behindWaitingSet() {
+    const scene = await open();
+    const { world, cluster, client, redis, set, byValue, now } = scene;
+    // This lock keeps the lost session from being closed at once.
+    await now(client.acquire('b', { lockDelay: '1s' }));
+    await now(redis.set('a', 'mine', 'PX', 20_000, 'NX'));
+    cluster.intercept = (_, [type]) => type === 'redis-release';
+    outcome(byValue(DELETE, 'other'));
+    await world.settle();
+    world.clock.freeze(16_000);
+    await world.advance(1);
+    const port = Reflect.get(client, REDIS_PORT) as RedisPort;
+    return { ...scene, port, token: scene.holder()?.token as number, acquire: outcome(set('other')) };
+  }
+
+  test.for([1, 2])("does not wait behind another caller's SET (%d at once)", async (count) => {
+    const { world, byValue, acquire } = await behindWaitingSet();
+    const extensions = Array.from({ length: count }, () => outcome(byValue(EXTEND)));
+    await world.advance(1000);
+    expect(acquire.state).toBe('pending');
+    expect(extensions.map(({ value }) => value)).toEqual(Array(count).fill(1));
+  });
+
+  type Command = (port: RedisPort, token: number) => Promise<unknown>;
+
+  test.each<[string, Command]>([
+    ['release of another value', (port) => port.release(['a'], 'third', null)],
+    ['release of an earlier grant with its value', (port, token) => port.release(['a'], 'mine', token - 1)],
+    ['extend of another value', (port) => port.extend(['a'], 'third', null, 60_000, 5000)],
+  ])('passes a waiting %s', async (_, command) => {
+    const { world, byValue, port, token } = await behindWaitingSet();
+    const calls = [outcome(command(port, token)), outcome(byValue(EXTEND))];
+    await world.advance(1000);
+    expect(calls).toMatchObject([{ state: 'pending' }, { value: 1 }]);
+  });
+
+  test.each<[string, Command]>([
+    ['DEL', (port) => port.release(['a'], null, null)],
+    ['release of its value', (port) => port.release(['a'], 'mine', null)],
+    ['release of its grant', (port, token) => port.release(['a'], 'mine', token)],
+    ['extend of its value', (port) => port.extend(['a'], 'mine', null, 1000, 5000)],
+  ])('does not pass a waiting %s (guarantee 1)', async (_, command) => {
+    const { world, cluster, byValue, port, token } = await behindWaitingSet();
+    void [outcome(command(port, token)), outcome(byValue(EXTEND))];
+    await world.advance(1000);
+    expect(cluster.sent('redis-extend')).toEqual([]);
+  });
+
+  test('that has waited for an extend of its lock then passes a waiting SET', async () => {
+    const { world, byValue, disturbed, port, token, acquire } = await behindWaitingSet();
+    await disturbed(SLOW, () => port.extend(['a'], 'mine', token, 60_000, 5000));
+    const extended = outcome(byValue(EXTEND));
+    await world.advance(1000);
+    expect([acquire.state, extended.value]).toEqual(['pending', 1]);
+  });
+
+  test('does not wait for the background release of another lock', async () => {
+    const { world, cluster, client, set, byValue, now } = await open({ awaitRelease: false });
+    await now(set());
+    cluster.intercept = (_, [type]) => type === 'release';
+    await now(client.withLock('b', () => {}));
+    const extended = outcome(byValue(EXTEND));
+    await world.advance(100);
+    expect([cluster.holder('b') !== undefined, extended.value]).toEqual([true, 1]);
+  });
 });

@@ -216,7 +216,11 @@ export const ROWS: Readonly<Record<string, Row>> = {
     draining: 'LOCKD_CLOSED',
     call: ({ client, name }) => adapterOf(client).set(name, 'v', 'PX', 60_000, 'NX'),
   },
-  'redis.extend': { ...REDIS, call: ({ client, name }) => portOf(client).extend([name], 'v', null, 60_000, 10_000) },
+  'redis.extend': {
+    ...REDIS,
+    awaitsRelease: false,
+    call: ({ client, name }) => portOf(client).extend([name], 'v', null, 60_000, 10_000),
+  },
   'redis.release': { ...REDIS, call: ({ client, name }) => adapterOf(client).del(name) },
   'redis.get': { ...REDIS, call: ({ client, name }) => portOf(client).get(name) },
 };
