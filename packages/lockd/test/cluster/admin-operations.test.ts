@@ -276,6 +276,17 @@ describe('admin operations on the leader', () => {
     expect(answer.value).toMatchObject({ ok: true });
   });
 
+  test('a repeated removal also waits until a quorum knows the new configuration', () => {
+    cluster.voters = [node('n1'), node('n2')];
+    cluster.isConfirmed = false;
+    const answer = ask('member-remove', { name: 'n3', repeated: true });
+    clock.advance(1000);
+    expect(answer.value).toBeUndefined();
+    cluster.isConfirmed = true;
+    clock.advance(100);
+    expect(answer.value).toMatchObject({ ok: true });
+  });
+
   test('a leader that is asked to remove itself transfers leadership, and forwards the request to the new leader', () => {
     const answer = ask('member-remove', { name: 'n1' });
     clock.advance(50);
