@@ -106,3 +106,31 @@ test.each([
   await world.advance(1100);
   expect([changed.error, semaphore.limit]).toMatchObject([{ outcome: 'unknown' }, expected]);
 });
+
+test('a repeated request with the old limit that the node keeps refusing fails, and does not hold setLimit up', async () => {
+  const { world, cluster, client } = await standing(10);
+  const semaphore = client.semaphore('api', { limit: 10 });
+  cluster.intercept = (_, message) => message[0] === 'acquire';
+  const acquired = outcome(semaphore.acquire({ wait: Number.POSITIVE_INFINITY }));
+  await world.settle();
+  cluster.intercept = (connection, message) => {
+    if (message[0] === 'acquire') cluster.refuse(connection, message, 'LOCKD_OVERLOADED', true);
+    return message[0] === 'acquire';
+  };
+  cluster.breakConnections();
+  await world.advance(1000);
+  expect(acquired.state).toBe('pending');
+  const lowered = outcome(semaphore.setLimit(2));
+  await world.advance(3000);
+  expect([lowered.state, acquired.error]).toMatchObject(['fulfilled', { code: 'LOCKD_OVERLOADED' }]);
+});
+
+test('a setLimit that close() follows at once resolves, although it has overlapped a request', async () => {
+  const { world, client } = await standing(10);
+  const semaphore = client.semaphore('api', { limit: 10 });
+  const lowered = outcome(semaphore.setLimit(2));
+  void semaphore.acquire();
+  void client.close();
+  await world.advance(100);
+  expect(lowered.state).toBe('fulfilled');
+});

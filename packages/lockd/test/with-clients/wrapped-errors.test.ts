@@ -77,6 +77,13 @@ describe('a leader', () => {
     expect(await result()).toEqual(failedWith({ message: 'cannot stop' }));
   });
 
+  test.each(['the loss of its term', 'close()'])('fails loudly with a wrapped timeout after %s', async (event) => {
+    const timeout = Object.assign(new Error('aborted', { cause: new Error('too slow') }), { name: 'AbortError' });
+    const { cluster, a, result } = await campaign((term) => request(term.signal, () => wrapped(timeout)));
+    await (event === 'close()' ? cluster.advanceUntil(a.close()) : cluster.loseLock('app/poller'));
+    expect(await result()).toEqual(failedWith({ cause: timeout }));
+  });
+
   test.each([
     ['as it is', (error: unknown) => error],
     ['wrapped', wrapped],
