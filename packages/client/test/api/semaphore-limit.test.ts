@@ -125,11 +125,21 @@ test('a repeated request with the old limit that the node keeps refusing fails, 
   expect([lowered.state, acquired.error]).toMatchObject(['fulfilled', { code: 'LOCKD_OVERLOADED' }]);
 });
 
-test('a setLimit that close() follows at once resolves, although it has overlapped a request', async () => {
-  const { world, client } = await standing(10);
+test('a setLimit that is answered during close() resolves, although it has overlapped a request', async () => {
+  const { world, cluster, client } = await standing(10);
   const semaphore = client.semaphore('api', { limit: 10 });
   const lowered = outcome(semaphore.setLimit(2));
   void semaphore.acquire();
+  let deliver = (): void => {};
+  cluster.intercept = (connection, message) => {
+    if (message[0] === 'set-limit') deliver = () => cluster.receive(connection, [message]);
+    return message[0] === 'set-limit';
+  };
+  await world.settle();
+  cluster.intercept = (_, message) => {
+    if (message[0] === 'close') deliver();
+    return false;
+  };
   void client.close();
   await world.advance(100);
   expect(lowered.state).toBe('fulfilled');
