@@ -6,9 +6,10 @@ import {
   type BlockedBy,
   HOLD_METADATA,
   type HolderInfo,
-  isWrittenBySchedule,
+  isScheduleRecord,
   metadataWords,
   type NameInfo,
+  noteOf,
   printable,
   type ReservationInfo,
 } from '@lockd/client/protocol';
@@ -288,7 +289,7 @@ function latchWaitersOf(
 }
 
 export function hasScheduleRecords({ completions = [] }: Pick<NameInfo, 'completions'>): boolean {
-  return completions.some(isWrittenBySchedule);
+  return completions.some((record) => isScheduleRecord(record) || noteOf(record.key));
 }
 
 function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {

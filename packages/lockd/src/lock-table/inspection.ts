@@ -1,12 +1,12 @@
 import {
   type CompletionInfo,
   type HolderInfo,
-  isScheduleRecord,
   type LatchWaiterInfo,
   type NameInfo,
   noteOf,
   type RequestState,
   type ReservationInfo,
+  showsSchedule,
   tickKey,
   tickRecordType,
   tickTimeOf,
@@ -119,7 +119,7 @@ export function inspectJobs(state: TableState, name: string, wallMs: number, wor
   return {
     ...latchWaitersOf(state, name, wallMs, work),
     ...(list && { completions, completionCount: list.count }),
-    ...(completions.some(isScheduleRecord) && {
+    ...(completions.some(showsSchedule) && {
       failureRecords: failures.slice(-FAILURES_SHOWN).toReversed().flatMap(recordsUpTo).map(shown),
       failureCount: failures.length,
     }),

@@ -221,6 +221,11 @@ describe('a name that other jobs share', () => {
     expect(keysIn(schedules.table).slice(20)).toEqual([keys.ended(0), keys.started(0)]);
   });
 
+  test('has a count of failures before its first tick', () => {
+    const { table } = new Schedules().record('job', [keys.exists(1), ...others(30)]);
+    expect(scheduleOf(inspection(table, 'job', at(0), 'all').info, at(0))?.failureCount).toBe(0);
+  });
+
   test('can be read although a key has the form of a tick with an impossible date', () => {
     const { table } = new Schedules().record('job', ['2027-13-45T00:00:00.000Z started', ...others(20)]);
     expect(keysIn(table)).toHaveLength(21);

@@ -1,4 +1,4 @@
-import { isWrittenBySchedule, showsSchedule, tickRecordType } from '@lockd/client/protocol';
+import { isScheduleRecord, noteOf, showsSchedule, tickRecordType } from '@lockd/client/protocol';
 import { completionBytes } from './footprint.ts';
 import { latchKey } from './latches.ts';
 import type { Completion, CompletionList, TableState } from './state.ts';
@@ -112,7 +112,7 @@ export function link(state: TableState, completion: Completion): void {
   }
   list.count++;
   const record = { key: onceKeyIn(completion.key) };
-  if (!isWrittenBySchedule(record)) {
+  if (!isOfSchedule(record.key)) {
     if (tickRecordType(record.key) === 'finished' && completion.key > (list.lastEnd?.key ?? ''))
       list.lastEnd = completion;
     return;
@@ -121,6 +121,10 @@ export function link(state: TableState, completion: Completion): void {
   if (!showsSchedule(record)) return;
   if (++list.scheduleCount === 1) state.scheduleNames.add(name);
   if (isFailure(completion)) (list.failures ??= []).push(completion);
+}
+
+function isOfSchedule(onceKey: string): boolean {
+  return isScheduleRecord({ key: onceKey }) || noteOf(onceKey) !== undefined;
 }
 
 function isFailure({ key }: Completion): boolean {
@@ -137,7 +141,7 @@ function unlink(state: TableState, completion: Completion): void {
   if (list.scheduleCount > 0 && showsSchedule({ key: onceKeyIn(key) }) && --list.scheduleCount === 0)
     state.scheduleNames.delete(name);
   if (list.lastEnd === completion) list.lastEnd = undefined;
-  if (list.ofSchedule !== undefined && isWrittenBySchedule({ key: onceKeyIn(key) }))
+  if (list.ofSchedule !== undefined && isOfSchedule(onceKeyIn(key)))
     list.ofSchedule.splice(list.ofSchedule.indexOf(completion), 1);
   // The `indexOf` is cheap: completion records expire oldest first, so this record is near the front of `failures`.
   if (list.failures !== undefined && isFailure(completion)) list.failures.splice(list.failures.indexOf(completion), 1);
