@@ -14,6 +14,7 @@ const SNIPPETS = [
   ...readdirSync(GUIDES),
   '../reference/calls.md',
   '../reference/jobs.md',
+  '../reference/loops.md',
   '../reference/batches.md',
 ].flatMap((page) =>
   [...readFileSync(new URL(page, GUIDES), 'utf8').matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => ({
