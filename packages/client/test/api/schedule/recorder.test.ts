@@ -140,6 +140,20 @@ describe('a run', () => {
     expect(errors).toHaveLength(state === 'failed' ? 1 : 0);
   });
 
+  test('that succeeds after close() records its end only after its interruption', async () => {
+    const { world, cluster, client, schedule, refuse, sleep } = await setUp();
+    refuse(/^complete.* interrupted/, 'LOCKD_NO_QUORUM', 1);
+    schedule(DAILY, () => sleep(100));
+    await world.advance(1099);
+    void client.close();
+    await world.advance(2000);
+    const keys = cluster.sent('complete').map(String);
+    const types = keys.flatMap((key) =>
+      key.includes(' interrupted') ? 'interrupted' : /,[\d:.T-]+Z,/.test(key) ? 'end' : [],
+    );
+    expect(types).toEqual(['interrupted', 'interrupted', 'end']);
+  });
+
   test('that is abandoned loses its re-entries, and the client keeps its other locks', async () => {
     const { world, client, schedule } = await setUp({ releaseTimeout: 100 });
     const locks = [await soon(world, client.acquire('other'))];
