@@ -161,16 +161,14 @@ describe('HTTP/1', () => {
     expect(received.match(/(?<=Set-Cookie: )\S+/g)).toEqual(['a=1', 'b=2', 'a=1', 'b=2']);
   });
 
-  test("a socket's close handler can still take a lock", async () => {
+  test("a socket's close handler runs before the client closes", async () => {
     const server = createServer();
-    const { client, close } = await setUp({ servers: [server] });
+    const { close, closeClient } = await setUp({ servers: [server], stopWorkers: () => void response.end() });
     const { response } = await openRequest(server, connect(await listen(server), HOST));
-    const closed = close();
-    const farewell = once(response.req.socket, 'close').then(() => client.withLock('room', () => 'left'));
-    await expect.poll(() => server.listening).toBe(false);
-    response.end();
-    expect(await farewell).toBe('left');
-    await closed;
+    const onClose = vi.fn<() => void>();
+    response.req.socket.on('close', onClose);
+    await close();
+    expect(onClose).toHaveBeenCalledBefore(closeClient);
   });
 });
 
