@@ -22,23 +22,26 @@ function unfinished(dataDir: string, name = `unfinished-recovery-${randomUUID()}
   return name;
 }
 
-test('a recovery removes the folders of interrupted ones, also if their lock cannot be opened', async () => {
+test('a recovery removes the folders of interrupted ones', async () => {
   const dataDir = temporaryDirectory();
   unfinished(dataDir);
-  writeFileSync(join(dataDir, unfinished(dataDir), 'lock'), '');
+  unfinished(dataDir);
   await recover(dataDir);
   expect(readdirSync(dataDir)).toEqual(['raft']);
 });
 
-test('a recovery keeps the folder of a running one, and whatever no recovery has created', async () => {
+test('a recovery keeps the folder of one that runs or may run, and whatever no recovery has created', async () => {
   const dataDir = temporaryDirectory();
   const [running, foreign] = [unfinished(dataDir), unfinished(dataDir, 'unfinished-orders')];
+  const unknown = unfinished(dataDir);
+  writeFileSync(join(dataDir, unknown, 'lock'), '');
   const link = `unfinished-recovery-${randomUUID()}`;
   symlinkSync(join(dataDir, foreign), join(dataDir, link), 'junction');
   mkdirSync(join(dataDir, running, 'lock'));
   onTestFinished(await lockDirectory(join(dataDir, running, 'lock')));
   await recover(dataDir);
-  for (const name of [running, foreign, link]) expect(readdirSync(join(dataDir, name, 'raft'))).toEqual(['marker']);
+  for (const name of [running, unknown, foreign, link])
+    expect(readdirSync(join(dataDir, name, 'raft'))).toEqual(['marker']);
   expect(readdirSync(join(dataDir, foreign))).toEqual(['raft']);
 });
 

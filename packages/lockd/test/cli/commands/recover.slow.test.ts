@@ -1,4 +1,5 @@
 import { execFile, spawnSync } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
   chownSync,
@@ -143,6 +144,24 @@ describe('lockd backup and recover (built package)', () => {
       expect(readdirSync(volume).sort()).toEqual(['ballast', 'earlier']);
     } finally {
       spawnSync('umount', ['-l', volume]);
+    }
+  });
+
+  test('lockd recover succeeds on a disk that an interrupted recovery has filled', async ({ skip }) => {
+    const volume = at('filled');
+    mkdirSync(volume);
+    const isMounted =
+      process.platform === 'linux' &&
+      spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', volume]).status === 0;
+    skip(!isMounted, 'a small tmpfs cannot be mounted here');
+    try {
+      const log = join(volume, `unfinished-recovery-${randomUUID()}`, 'raft');
+      mkdirSync(log, { recursive: true });
+      writeFileSync(join(log, 'snapshot.tmp'), Buffer.alloc(1024 * 1024));
+      expect(await recover(at('backup'), volume)).toMatchObject({ code: 0 });
+      expect(readdirSync(volume)).toEqual(['raft']);
+    } finally {
+      spawnSync('umount', [volume]);
     }
   });
 
