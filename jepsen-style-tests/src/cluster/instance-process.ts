@@ -4,8 +4,9 @@
 import { createLogger, type EmbedOptions, embed } from 'lockd';
 
 const log = createLogger({ level: 'info', format: 'json', write: (line) => process.stderr.write(line) });
-const locks = await embed({ ...(JSON.parse(process.argv[2] as string) as EmbedOptions), log });
-process.on('SIGTERM', () => void locks.close().then(() => process.exit(0)));
+const { handover, ...options } = JSON.parse(process.argv[2] as string) as EmbedOptions & { handover?: number };
+const locks = await embed({ ...options, log });
+process.on('SIGTERM', () => void locks.close({ handover }).then(() => process.exit(0)));
 process.on('disconnect', () => process.exit(1));
 const state = await locks.cluster.settled().catch(() => undefined);
 if (state !== undefined) process.stdout.write(`${JSON.stringify({ event: 'ready', state })}\n`);

@@ -129,7 +129,7 @@ export const SCENES: Readonly<Record<string, Scene>> = {
       const clusterId = await init(group, '--from', stage.path('m2/locks.backup'), ...NO_PAUSE);
       stage.claim('restore', ['m3/data/member'], { clusterId });
       await runAndClose(stage, group, ['m3/data/member']);
-      await stop(group.nodes[0]);
+      await kill(group.nodes[0]);
     },
   },
 
@@ -177,7 +177,7 @@ export const SCENES: Readonly<Record<string, Scene>> = {
       for (const name of ['departure', 'knowledge of the cluster']) stage.claim(name, []);
       stage.claim('replacement', ['m1/data/member'], { clusterId: await replace(group, clusterId) });
       await until('member.left to be deleted', () => !existsSync(stage.path('m1/data/member.left')));
-      await stop(m1);
+      await kill(m1);
     },
   },
 };
