@@ -1,7 +1,7 @@
 import type { LockClient, NameInfo, Tick } from '@lockd/client';
 import { describe, expect, test, vi } from 'vitest';
 import { Connection } from '../../src/gateway/connection.ts';
-import { DAILY, never, setUp } from './schedule-fixture.ts';
+import { DAILY, MINUTELY, never, setUp } from './schedule-fixture.ts';
 
 const COUNT = 25;
 const KEYS = {
@@ -94,6 +94,42 @@ describe('behind the records of other jobs', () => {
     schedule(a, DAILY);
     await cluster.advance('3s');
     expect(warnings()).toEqual([]);
+  });
+});
+
+describe('the listing of a schedule without an instance', () => {
+  const fail = (): never => {
+    throw new Error('planned');
+  };
+
+  test.each([
+    ['a missed tick', 'overdue', '02T03:20', () => {}],
+    ['a crashed tick', 'overdue', '01T03:20', never],
+    ['a failed tick', 'failed', '01T03:20', fail],
+  ])('shows %s as %s, although another job has a later time as its key', async (_, state, time, body) => {
+    const { cluster, connect, a, schedule, cutOff, jumpTo } = await setUp();
+    schedule(a, DAILY, body);
+    await cluster.advance('3s');
+    cutOff(a);
+    await cluster.advance('30s');
+    await jumpTo(time);
+    const client = await connect();
+    await client.once('job', { key: `2027-03-${time}:00.000Z` }, () => {});
+    expect(await client.listSchedules()).toMatchObject([{ state }]);
+  });
+
+  test('stays ok while a cronJob runs the ticks, also once they hide the first of them', async () => {
+    const { cluster, connect, a, schedule, jumpTo } = await setUp();
+    const job = schedule(a, MINUTELY, fail);
+    await cluster.advance('3s');
+    await job.stop();
+    for (let minute = 1; minute <= COUNT; minute++) {
+      const time = `01T03:${String(minute).padStart(2, '0')}`;
+      await jumpTo(time);
+      const client = await connect();
+      await client.cronJob('job', { key: `2027-03-${time}:00.000Z` }, () => {});
+      expect(await client.listSchedules()).toMatchObject([{ state: 'ok' }]);
+    }
   });
 });
 
