@@ -246,6 +246,43 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     },
   );
 
+  test.each(
+    isPg
+      ? ['COMMIT', '/* done */ end', `ROLLBACK; ${add(1)}`]
+      : ['COMMIT', 'DROP TABLE IF EXISTS absent', 'DO 0; ANALYZE TABLE seats'],
+  )('a connection that is cut in place of the response to its own %s is not retryable', async (sql) => {
+    const { relay, relayed } = await openRelayed();
+    const verdict = await relayed(async (db) => {
+      await db.query(add(1));
+      void relay.cutAt(() => true);
+      await db.query(sql);
+    }).catch(isRetryable);
+    expect([verdict, await sales()]).toEqual([false, [1]]);
+  });
+
+  /** Fails with a lock conflict, which leaves the transaction open. */
+  async function conflict(db: Connection): Promise<void> {
+    await other.query('BEGIN');
+    await other.query(take(0));
+    await db
+      .query('SELECT CASE WHEN taken > 0 THEN 1\nEND FROM seats WHERE id = 0 FOR UPDATE NOWAIT')
+      .finally(() => other.query('ROLLBACK'));
+  }
+
+  test.each([
+    ['ROLLBACK', true, []],
+    [isPg ? `ROLLBACK; ${add(1)}` : 'COMMIT', false, [1]],
+  ])('if the function sends %s before it rethrows a conflict, isRetryable is %s', async (sql, is, ids) => {
+    const verdict = await run(async (db) => {
+      await db.query(add(1));
+      await conflict(db).catch(async (error) => {
+        await db.query(sql);
+        throw error;
+      });
+    }).catch(isRetryable);
+    expect([verdict, await sales()]).toEqual([is, ids]);
+  });
+
   test("the function gets the driver's type of connection, on which no listener is left behind", async () => {
     const countListeners = () =>
       fence.transaction(pool as pg.Pool, lock, (db) => {
@@ -320,6 +357,36 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
         await cut(db);
       }).catch(isRetryable);
       expect([verdict, await sales()]).toEqual([false, [1]]);
+    });
+
+    test('a deadlock that follows a COMMIT in the same text is not retryable, also after a ROLLBACK', async () => {
+      const verdict = await run((db) =>
+        db.query(`${add(1)}; COMMIT; DO $$ BEGIN RAISE deadlock_detected; END $$`).catch(async (error) => {
+          await db.query('ROLLBACK').catch(ignore);
+          throw error;
+        }),
+      ).catch(isRetryable);
+      expect([verdict, await sales()]).toEqual([false, [1]]);
+    });
+
+    describe.each<[string, (db: pg.PoolClient, text: string, callback: (error: Error | null) => void) => unknown]>([
+      ['as an argument', (db, text, callback) => db.query(text, callback)],
+      ['in its object', (db, text, callback) => db.query({ text, callback } as pg.QueryConfig)],
+    ])('a statement with a callback %s', (_, query) => {
+      const send = (db: unknown, text: string) =>
+        new Promise<void>((resolve, reject) => {
+          expect(query(db as pg.PoolClient, text, (error) => (error ? reject(error) : resolve()))).toBeUndefined();
+        });
+
+      test('gets a retryable error after a lost connection', async () => {
+        const { cut, relayed } = await openRelayed();
+        expect(await relayed((db) => cut(db).then(() => send(db, add(1)))).catch(isRetryable)).toBe(true);
+      });
+
+      test('gets a retryable error if the server ends the connection', async () => {
+        const error = await run((db) => send(db, 'SELECT pg_terminate_backend(pg_backend_pid())')).catch((own) => own);
+        expect([error, isRetryable(error)]).toMatchObject([{ code: '57P01' }, true]);
+      });
     });
 
     test("the function gets the session that the pool's wrapper has prepared", async () => {
@@ -443,6 +510,31 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     }).catch((error) => error.code);
     await (pool as mysql.Pool).query('USE test');
     expect([result, await sales()]).toEqual([code, ids]);
+  });
+
+  test.each([
+    ['DELETE FROM sales WHERE id = 9', true, []],
+    ['COMMIT AND CHAIN', false, [1]],
+  ])('after an EXECUTE of %s, isRetryable is %s for a lock timeout', async (sql, is, ids) => {
+    const verdict = await run(async (db) => {
+      for (const each of [add(1), `PREPARE s FROM '${sql}'`, 'EXECUTE s']) await db.query(each);
+      await conflict(db);
+    }).catch(isRetryable);
+    expect([verdict, await sales()]).toEqual([is, ids]);
+  });
+
+  test.each([
+    ['ANALYZE TABLE seats', false, [1]],
+    ['DO 0; ANALYZE TABLE seats', false, [1]],
+    ["/* a read */ SELECT ';'", true, []],
+    ['SET @x = 1', true, []],
+  ])('after %s, isRetryable is %s for a lost connection', async (sql, is, ids) => {
+    const { cut, relayed } = await openRelayed();
+    const verdict = await relayed(async (db) => {
+      for (const each of [add(1), sql]) await db.query(each);
+      await cut(db);
+    }).catch(isRetryable);
+    expect([verdict, await sales()]).toEqual([is, ids]);
   });
 
   test('a conflict at the fence after BEGIN is not retryable, because the first part is committed', async () => {
