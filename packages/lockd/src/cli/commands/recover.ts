@@ -4,15 +4,15 @@ import { originalName, withoutSecrets } from '@lockd/client/protocol';
 import { StorageError, syncDirectory } from '@lockd/raft/node';
 import { firstIndex } from '../../backup/first-index.ts';
 import { livingPeers, type NamedAddress } from '../../backup/living-peers.ts';
-import { makeNewCluster, recoveredCluster } from '../../backup/new-cluster.ts';
+import { makeNewCluster, type NewCluster, recoveredCluster, UnfinishedCluster } from '../../backup/new-cluster.ts';
 import { keyedReservations, pauseAfter, pauseAssumptions, pauseCoverage } from '../../backup/pause.ts';
 import { type RecoverySource, RecoverySourceError, readSource } from '../../backup/recovery-source.ts';
 import { dataDirectory, parseInitialCluster } from '../../config/config.ts';
 import { ensureIdentity, replaceClusterId } from '../../embed/app-thread/directory.ts';
 import { THIS_MACHINE, THIS_MACHINE_PORT } from '../../embed/discovery/peers.ts';
 import { dialPeer, speaksTls } from '../../peers/dial.ts';
-import { isInUse, restrictUmask } from '../../storage/data-directory.ts';
-import { asOwnerOf, ownerOf } from '../../storage/directory-owner.ts';
+import { isInUse, logDirectory, restrictUmask } from '../../storage/data-directory.ts';
+import { asOwnerOf, type Owner, ownerOf } from '../../storage/directory-owner.ts';
 import { isoTime, pause, realClock } from '../../support/clock.ts';
 import { counted } from '../../support/counted.ts';
 import { askNode, type NodeAnswer } from '../../support/node-connection.ts';
@@ -77,7 +77,12 @@ export async function recover(path: string, settings: Settings): Promise<number>
   const clusterId = randomUUID();
   const { name, dataDir, others } = target;
   const cluster = recoveredCluster(source, { clusterId, index, founder: name, others, isSuccessor });
-  await makeNewCluster(dataDir, cluster, realClock, await ownerOf(path)).catch((error: unknown) => {
+  await writeCluster(dataDir, cluster, await ownerOf(path)).catch((error: unknown) => {
+    if (error instanceof UnfinishedCluster)
+      throw new CommandFailure(
+        `${error.message}. Do not start a node there. Repair that fault, delete ${logDirectory(dataDir)}, and run lockd recover again`,
+        EXIT.dataDirectory,
+      );
     if (!(error instanceof StorageError)) throw error;
     const reason = error.code === 'STORAGE_FULL' ? 'the disk is full' : error.message;
     throw new CommandFailure(
@@ -85,15 +90,21 @@ export async function recover(path: string, settings: Settings): Promise<number>
       EXIT.dataDirectory,
     );
   });
-  if (name === THIS_MACHINE)
-    await asOwnerOf(dataDir, async () => {
-      replaceClusterId(dataDir, clusterId);
-      ensureIdentity(dataDir);
-      await syncDirectory(dataDir);
-    });
   if (settings.isJson) printJson({ event: 'recovered', clusterId, dataDir, name, others, firstIndex: index });
   else print(...nextSteps(clusterId, index, target, isSuccessor));
   return EXIT.ok;
+}
+
+async function writeCluster(dataDir: string, cluster: NewCluster, owner: Owner | undefined): Promise<void> {
+  await makeNewCluster(dataDir, cluster, realClock, owner);
+  if (cluster.founder !== THIS_MACHINE) return;
+  await asOwnerOf(dataDir, async () => {
+    replaceClusterId(dataDir, cluster.clusterId);
+    ensureIdentity(dataDir);
+    await syncDirectory(dataDir);
+  }).catch((error: unknown) => {
+    throw new UnfinishedCluster(dataDir, error);
+  });
 }
 
 /** Without `--name` and `--initial-cluster`, only the source shows whether they are missing. */

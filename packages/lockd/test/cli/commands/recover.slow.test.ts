@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect } from '@lockd/client';
-import { freePorts, LOCKD_BIN, lockd, until } from '@lockd/testkit';
+import { freePorts, LOCKD_BIN, lockd, runCli, until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LockNode } from '../../../src/node/lock-node.ts';
 
@@ -145,6 +145,43 @@ describe('lockd backup and recover (built package)', () => {
     } finally {
       spawnSync('umount', ['-l', volume]);
     }
+  });
+
+  test('lockd recover says what to delete if the disk fails after the log is in place', async () => {
+    // After an I/O error, a file system can turn read-only, so that the log cannot be taken back.
+    const failingDisk = `
+      import fs from 'node:fs';
+      import { syncBuiltinESMExports } from 'node:module';
+      const { open, rename } = fs.promises;
+      const isInPlace = () => fs.existsSync(${JSON.stringify(at('faulty/disk/raft'))});
+      const fail = (code) => Promise.reject(Object.assign(new Error(code), { code }));
+      fs.promises.open = (...args) => (isInPlace() ? fail('EIO') : open(...args));
+      fs.promises.rename = (...args) => (isInPlace() ? fail('EROFS') : rename(...args));
+      syncBuiltinESMExports();`;
+    const target = ['--name', 'n1', '--data-dir', at('faulty/disk'), '--initial-cluster', `n1=${peer}`];
+    const nodeFlags = ['--import', `data:text/javascript,${encodeURIComponent(failingDisk)}`];
+    const failed = await runCli(['recover', at('backup'), ...target, '--pause', '0', '--force'], {}, { nodeFlags });
+    expect(failed.stderr).toContain('is unfinished: EIO. Do not start a node there');
+    expect(failed.stderr).toContain(`delete ${at('faulty/disk/raft')},`);
+    expect(failed.code).toBe(73);
+    rmSync(at('faulty/disk/raft'), { recursive: true });
+    expect(await recover(at('backup'), at('faulty/disk'))).toMatchObject({ code: 0 });
+  });
+
+  test("lockd recover says what to delete if it cannot write the cluster ID of 'this-machine'", async () => {
+    mkdirSync(at('faulty/one/cluster-id'), { recursive: true });
+    const target = [
+      '--name',
+      'this-machine',
+      '--data-dir',
+      at('faulty/one'),
+      '--initial-cluster',
+      `this-machine=${peer}`,
+    ];
+    const recoverOne = () => lockd('recover', at('backup'), ...target, '--pause', '0', '--force');
+    expect(await recoverOne()).toMatchObject({ code: 73, stderr: expect.stringContaining('is unfinished') as string });
+    for (const name of ['faulty/one/cluster-id', 'faulty/one/raft']) rmSync(at(name), { recursive: true });
+    expect(await recoverOne()).toMatchObject({ code: 0 });
   });
 
   test('lockd recover succeeds on a disk that an interrupted recovery has filled', async ({ skip }) => {
