@@ -357,7 +357,7 @@ withCommon(program.command('learners'))
   });
 
 withCommon(program.command('cost'))
-  .description('CPU time and memory of embed() at a start, in use and when idle, beside lockd 0.6.0')
+  .description('CPU time and memory of embed() at a start, in use and when idle, beside the newest release')
   .option('--node <path>', "another Node.js, on which 'this-machine' is measured too")
   .option('--short', 'fewer calls and repeats, and a brief idle measurement')
   .option('--calls <n>', 'calls that age the directory (default: 350000, or 20000 with --short)', wholeNumber)
@@ -366,7 +366,7 @@ withCommon(program.command('cost'))
   });
 
 withCommon(program.command('schedules'))
-  .description('records of daily schedules over months on a small heap, and CPU time of many beside lockd 0.6.0')
+  .description('records of daily schedules over months on a small heap, and CPU time of many beside the newest release')
   .option('--daily <n>', 'daily schedules', wholeNumber, 500)
   .option('--days <n>', 'simulated days', wholeNumber, 150)
   .option('--count <n>', 'schedules whose start and tick are measured', wholeNumber, 10_000)
@@ -375,7 +375,7 @@ withCommon(program.command('schedules'))
   });
 
 withCommon(program.command('each'))
-  .description('items a second of a batch, and its memory when every item fails, beside lockd 0.12.0')
+  .description('items a second of a batch, and its memory when every item fails, beside the newest release')
   .option('--repeats <n>', 'rounds', wholeNumber, 9)
   .option('--seconds <n>', 'measured time of each batch', positiveNumber, 5)
   .option('--failing <n>', 'items of the batch that fails', wholeNumber, 100_000)

@@ -4,7 +4,7 @@ import { reservePorts } from '@lockd/testkit';
 import { Level } from 'level';
 import { expect, onTestFinished, test } from 'vitest';
 import { bundleLibrary } from '../src/embedded/application.ts';
-import { age, runScript, withReleasedLibrary } from '../src/embedded/script.ts';
+import { age, BASELINE, runScript, withReleasedLibrary } from '../src/embedded/script.ts';
 import { createScratch } from '../src/processes/scratch.ts';
 import { measureOneMachine } from '../src/scenarios/one-machine-cost.ts';
 
@@ -34,14 +34,14 @@ test("short scripts trim the log of 'this-machine', with or without close(), and
   );
 }, 120_000);
 
-test("the cost of 'this-machine' is measured for 0.6.0 and for this checkout", async () => {
+test("the cost of 'this-machine' is measured for the newest release and for this checkout", async () => {
   const scratch = createScratch(undefined, false);
   onTestFinished(() => scratch.remove());
   const current = await bundleLibrary();
-  const { pairs } = await withReleasedLibrary('0.6.0', (released) =>
+  const { pairs } = await withReleasedLibrary(BASELINE, (released) =>
     measureOneMachine(
       { scratch, log: () => {} },
-      { node: process.execPath, baseline: '0.6.0', libraries: [released, current] },
+      { node: process.execPath, baseline: BASELINE, libraries: [released, current] },
       { passes: 1, rounds: 1, warmUpCalls: 1, heldLocks: 100 },
     ),
   );

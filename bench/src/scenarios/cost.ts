@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { reservePorts } from '@lockd/testkit';
 import { Application, bundleLibrary } from '../embedded/application.ts';
 import { Fleet, type Instance } from '../embedded/fleet.ts';
-import { age, runScript, withReleasedLibrary } from '../embedded/script.ts';
+import { age, BASELINE, runScript, withReleasedLibrary } from '../embedded/script.ts';
 import { cpuBetween, readProcessUsage } from '../measure/process-cpu.ts';
 import { median } from '../measure/statistics.ts';
 import { pause } from '../processes/children.ts';
@@ -22,7 +22,6 @@ export interface CostOptions {
   readonly node?: string;
 }
 
-const BASELINE = '0.6.0';
 const FULL = {
   calls: 350_000,
   repeats: 15,

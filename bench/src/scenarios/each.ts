@@ -1,7 +1,7 @@
-/** The speed of `each`, and its memory when every item fails, beside the release that stored no counts. */
+/** The speed of `each`, and its memory when every item fails, beside the newest release. */
 import { reservePorts } from '@lockd/testkit';
 import { bundleLibrary } from '../embedded/application.ts';
-import { withReleasedLibrary } from '../embedded/script.ts';
+import { BASELINE, withReleasedLibrary } from '../embedded/script.ts';
 import { median, spreadPercent } from '../measure/statistics.ts';
 import { formatCount, formatMebibytes, formatRatio } from '../report/format.ts';
 import type { Findings, Table } from '../report/report.ts';
@@ -17,7 +17,6 @@ export interface EachOptions {
 
 type Pair<Result> = readonly [released: Result, current: Result];
 
-const BASELINE = '0.12.0';
 const CONCURRENCIES = [1, 10, 100];
 
 export async function runEach(context: Context, options: EachOptions): Promise<Findings> {
