@@ -1,4 +1,4 @@
-import { closeSync, existsSync, openSync, renameSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readdirSync, renameSync } from 'node:fs';
 import { runCli, until } from '@lockd/testkit';
 import { embed } from 'lockd';
 import { lockd, lockdOrThrow } from '../cluster/lockd-cli.ts';
@@ -13,6 +13,8 @@ interface Scene {
 }
 
 const NO_PAUSE = ['--pause', '0'];
+/** Enough for five snapshots. */
+const MAX_BALLAST_ROUNDS = 30;
 const THREE = ['m1', 'm2', 'm3'];
 type Three = readonly [NodeProcess, NodeProcess, NodeProcess];
 
@@ -36,7 +38,14 @@ export const SCENES: Readonly<Record<string, Scene>> = {
       // 'this-machine' keeps no entries before its snapshot, which it makes after 4 MiB.
       await using locks = await embed({ peers: 'this-machine', port, dataDir: stage.path('m1/data') });
       const metadata = { ballast: 'x'.repeat(4000) };
-      for (let round = 0; round < 6; round++) {
+      // The compaction after the first snapshot only creates a table. A later one deletes it.
+      const tables = new Set<string>();
+      const hasDeletedTable = (): boolean => {
+        const present = readdirSync(stage.path('m1/data/raft/log')).filter((name) => name.endsWith('.ldb'));
+        for (const name of present) tables.add(name);
+        return tables.size > present.length;
+      };
+      for (let round = 0; round < MAX_BALLAST_ROUNDS && !hasDeletedTable(); round++) {
         const ballast = Array.from({ length: 200 }, (_, at) => locks.withLock(`${at}`, { metadata }, () => undefined));
         await Promise.all([...ballast, stage.run(locks, 2, ['m1/data'])]);
       }
