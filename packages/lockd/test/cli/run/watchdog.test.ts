@@ -65,8 +65,8 @@ describe.runIf(process.platform === 'linux').each(['dash', 'bash', 'busybox'])('
     const [pidFile, endFile] = [join(directory, 'pid'), join(directory, 'end')];
     const script = `#!/bin/sh
 [ "$1" = 600.000 ] || exec /bin/sleep "$1"
-trap '' TERM; echo $$ > ${pidFile}
-while [ -e ${pidFile} ] && [ ! -e ${endFile} ]; do /bin/sleep 0.05; done`;
+trap '' TERM; echo $$ > "${pidFile}"
+while [ -e "${pidFile}" ] && [ ! -e "${endFile}" ]; do /bin/sleep 0.05; done`;
     writeFileSync(join(directory, 'sleep'), script, { mode: 0o755 });
     vi.stubEnv('PATH', `${directory}:${process.env['PATH']}`);
     return {
@@ -129,8 +129,8 @@ while [ -e ${pidFile} ] && [ ! -e ${endFile} ]; do /bin/sleep 0.05; done`;
 
   test("signals only its own group and the command's, and no process ID that may be stale", async () => {
     const [wrapper, log] = [join(directory, 'wrapper'), join(directory, 'log')];
-    const kill = `kill() { echo "$*" >> ${log}; command kill "$@"; }`;
-    writeFileSync(wrapper, `#!/bin/sh\nexec ${sh} -c '${kill}; '"$2"`, { mode: 0o755 });
+    const kill = `kill() { echo "$*" >> "${log}"; command kill "$@"; }`;
+    writeFileSync(wrapper, `#!/bin/sh\nexec "${sh}" -c '${kill}; '"$2"`, { mode: 0o755 });
     const { update, target, shell } = await guard(wrapper);
     update(600_000);
     update(1);
