@@ -147,7 +147,7 @@ describe('lockd backup and recover (built package)', () => {
     }
   });
 
-  test('lockd recover says what to delete if the disk fails after the log is in place', async () => {
+  test('lockd recover names the folder to delete if the disk fails after the log is in place', async () => {
     // After an I/O error, a file system can turn read-only, so that the log cannot be taken back.
     const failingDisk = `
       import fs from 'node:fs';
@@ -168,7 +168,7 @@ describe('lockd backup and recover (built package)', () => {
     expect(await recover(at('backup'), at('faulty/disk'))).toMatchObject({ code: 0 });
   });
 
-  test("lockd recover says what to delete if it cannot write the cluster ID of 'this-machine'", async () => {
+  test("lockd recover exits with 73 if it cannot write the cluster ID of 'this-machine'", async () => {
     mkdirSync(at('faulty/one/cluster-id'), { recursive: true });
     const target = [
       '--name',
