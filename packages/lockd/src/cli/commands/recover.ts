@@ -80,7 +80,7 @@ export async function recover(path: string, settings: Settings): Promise<number>
   await writeCluster(dataDir, cluster, await ownerOf(path)).catch((error: unknown) => {
     if (error instanceof UnfinishedCluster)
       throw new CommandFailure(
-        `${error.message}. Do not start a node there. Repair that fault, delete ${logDirectory(dataDir)}, and run lockd recover again`,
+        `${error.message}. Do not start a node there. Correct the disk error, delete ${logDirectory(dataDir)}, and run lockd recover again`,
         EXIT.dataDirectory,
       );
     if (!(error instanceof StorageError)) throw error;
