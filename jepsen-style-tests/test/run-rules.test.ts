@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import type { Exemption } from '../src/checker/exemptions.ts';
 import { checkExpiryBound } from '../src/checker/expiry-bound.ts';
 import { checkStolenTold } from '../src/checker/stolen-told.ts';
 import type { Verdict } from '../src/checker/verdict.ts';
@@ -492,6 +493,23 @@ describe('bounds for lock options and steals', () => {
     );
     expect(checkStolenTold(robbed(7 * s), { ...told, exemptions: [exemption] }).outcome).toBe('pass');
     expect(checkStolenTold(robbed(8 * s), { ...told, exemptions: [exemption] }).outcome).toBe('fail');
+  });
+
+  test('the history checker fails if the holder of a stolen lock is never notified, unless it soon releases the lock', () => {
+    const outcome = (lastHeld: number, exemptions: Exemption[] = []): string =>
+      checkStolenTold(
+        [
+          line({ token: 5, return: 1.1 * s, result: 'ok' }),
+          line({ op: 'release', call: lastHeld + 1, return: null, result: 'unknown' }),
+          line({ op: 'expire', call: 9 * s, lastHeld }),
+          line({ client: 'c2', owner: 'c2/1', call: 2 * s, token: 6, return: 2.1 * s, result: 'ok', steal: true }),
+        ],
+        { ttlNs: 2.5 * s, exemptions, withinNs: 3 * s },
+      ).outcome;
+    expect([outcome(1.5 * s), outcome(4 * s), outcome(6 * s)]).toEqual(['nothing', 'nothing', 'fail']);
+    const fault = { fromNs: 3 * s, toNs: 4 * s };
+    expect([outcome(7 * s, [fault]), outcome(8 * s, [fault])]).toEqual(['nothing', 'fail']);
+    expect(outcome(8 * s, [{ ...fault, client: 'c1' }])).toBe('nothing');
   });
 
   test('the check that holders are notified of a stolen lock skips a holder that released the lock, or had already lost it', () => {
