@@ -18,9 +18,12 @@ export interface Relay extends DatabaseServer {
 
 const POSTGRESQL_SOCKET = '.s.PGSQL.5432';
 
-/** Matches PostgreSQL's command tag, or MySQL's request. Neither depends on how a library prepares the statement. */
+/**
+ * Matches PostgreSQL's command tag, or MySQL's request. Neither depends on how a library prepares the statement. Unlike
+ * MariaDB, MySQL gets two bytes of query attributes before the text.
+ */
 export const isCommit: Trigger = (request, response) =>
-  response.includes('COMMIT\0') || /^.{5}commit;?$/is.test(request);
+  response.includes('COMMIT\0') || /^.{5}(?:..)?commit;?$/is.test(request);
 
 /** `socket` is that of a `DatabaseServer`. */
 export async function startRelay(socket: string): Promise<Relay> {

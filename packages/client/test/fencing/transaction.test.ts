@@ -537,6 +537,17 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     expect([verdict, await sales()]).toEqual([is, ids]);
   });
 
+  test('a lost connection is not retryable after a schema change that has committed, and was refused', async () => {
+    const { cut, relayed } = await openRelayed();
+    const verdict = await relayed(async (db) => {
+      await db.query(add(1));
+      const error = await db.query('CREATE TABLE archive (id int)').catch((refusal) => refusal);
+      await cut(db);
+      throw error;
+    }).catch(isRetryable);
+    expect([verdict, await sales()]).toEqual([false, [1]]);
+  });
+
   test('a conflict at the fence after BEGIN is not retryable, because the first part is committed', async () => {
     const error = await run(async (db) => {
       for (const sql of [add(1), 'SET innodb_lock_wait_timeout = 1', 'START TRANSACTION READ WRITE'])
