@@ -72,12 +72,32 @@ test('setLimit is sent again after the response to an earlier request that the c
   expect(new Set(cluster.sent('acquire').map((message) => message[7]?.permits))).toEqual(new Set([10]));
 });
 
-test('setLimit is sent once if it overlaps no request with a higher limit', async () => {
+test('setLimit is sent once if it overlaps no request of its object with another limit', async () => {
   const { world, cluster, client } = await standing(10);
   const semaphore = client.semaphore('api', { limit: 4 });
-  await soon(world, Promise.all([semaphore.acquire(), semaphore.setLimit(5)]));
+  await soon(world, Promise.all([semaphore.acquire(), semaphore.setLimit(4)]));
+  await soon(world, Promise.all([client.semaphore('api', { limit: 4 }).acquire(), semaphore.setLimit(5)]));
   await soon(world, semaphore.setLimit(2));
-  expect(cluster.sent('set-limit')).toHaveLength(2);
+  expect(cluster.sent('set-limit')).toHaveLength(3);
+});
+
+test('a raised limit is sent again after an earlier request that an overload has delayed, which does not fail', async () => {
+  const { world, cluster, client } = await standing(2);
+  const semaphore = client.semaphore('api', { limit: 2 });
+  cluster.intercept = (_, message) => message[0] === 'acquire';
+  const acquired = outcome(semaphore.acquire({ wait: Number.POSITIVE_INFINITY }));
+  await world.settle();
+  cluster.intercept = (connection, message) => {
+    if (message[0] === 'acquire') cluster.refuse(connection, message, 'LOCKD_OVERLOADED', true);
+    return message[0] === 'acquire';
+  };
+  cluster.breakConnections();
+  const raised = outcome(semaphore.setLimit(10));
+  await world.advance(2000);
+  expect([raised.state, acquired.state]).toEqual(['pending', 'pending']);
+  cluster.intercept = undefined;
+  await world.advance(3000);
+  expect([raised.state, acquired.state, cluster.sent('set-limit').length]).toEqual(['fulfilled', 'fulfilled', 2]);
 });
 
 test('a setLimit that certainly had no effect changes neither the object nor the requests beside it', async () => {

@@ -1,4 +1,5 @@
 import type { PermitOptions } from '@lockd/client';
+import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ignore, range } from './each-fixture.ts';
 import { setUp } from './schedule-fixture.ts';
@@ -80,6 +81,43 @@ test('a raised limit applies to the waiters, and to those that join the queue ag
   reconnect();
   await cluster.advance('5s');
   expect(seen.most).toBe(5);
+});
+
+test('a raised limit applies to a request that is made during its round trip, and to the queue behind it', async () => {
+  const { cluster, a, lag, semaphore } = await underLoad(2);
+  await Promise.all([semaphore.acquire(), semaphore.acquire()]);
+  lag(a, 10);
+  const raised = semaphore.setLimit(10);
+  await cluster.advance(5);
+  const overlapping = semaphore.acquire({ wait: '1s' });
+  await cluster.advanceUntil(raised);
+  const later = range(5).map(() => semaphore.acquire({ wait: '1s' }));
+  expect(await cluster.advanceUntil(Promise.all([overlapping, ...later]))).toHaveLength(6);
+});
+
+test('after a raise, the later requests of another object still have its own limit', async () => {
+  const { cluster, b, semaphore, ask } = await underLoad(2);
+  await Promise.all([semaphore.acquire(), semaphore.acquire()]);
+  ask(1);
+  await cluster.advanceUntil(semaphore.setLimit(10));
+  const others = b.semaphore('exports', { limit: 2 });
+  expect([(await others.tryAcquire()).ok, (await semaphore.tryAcquire()).ok]).toEqual([false, true]);
+});
+
+test('once setLimit has resolved, the cluster has its limit, whenever the requests of its object were made', async () => {
+  const [limits, times] = [fc.integer({ min: 1, max: 6 }), fc.array(fc.nat(60), { minLength: 1, maxLength: 5 })];
+  await fc.assert(
+    fc.asyncProperty(limits, limits, times, async (from, to, askedMs) => {
+      const { cluster, a, lag, semaphore } = await underLoad(from);
+      await semaphore.acquire();
+      lag(a, 10);
+      for (const ms of askedMs) void cluster.sleep(ms).then(() => semaphore.acquire({ wait: '1h' }).catch(ignore));
+      await cluster.advance(20);
+      await cluster.advanceUntil(semaphore.setLimit(to));
+      expect((await cluster.advanceUntil(a.inspect('exports'))).limit).toBe(to);
+    }),
+    { numRuns: 15 },
+  );
 });
 
 test('of overlapping calls of setLimit under load, the last one decides', async () => {
