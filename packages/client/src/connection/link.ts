@@ -203,7 +203,7 @@ function estimatedBytes(message: ClientMessage): number {
     case 'hello':
     case 'open':
       return 128 * 1024;
-    // These messages contain only numbers, and are too frequent to serialize just for a size estimate.
+    // These messages are short, and too frequent to serialize just for a size estimate.
     case 'release':
     case 'cancel':
     case 'confirm':

@@ -57,7 +57,7 @@ const MAX_METADATA_LENGTH = 600;
 const MIN_CURRENT_HOLDS = 20;
 const MAX_WAITING_SEARCHES = 16;
 
-type Kind = 'lost' | 'long' | 'contended';
+type Kind = 'lost' | 'lease' | 'long' | 'contended';
 
 /** A share's rate limit state: for each kind of record, the time at which its token bucket will be full again. */
 type Budget = Record<Kind, number> & { pendingLength: number };
@@ -154,6 +154,13 @@ export class History {
     for (const part of partsOf(request)) this.#consider(part, cause, force);
   }
 
+  /** Records a loss that the holder has reported with its release. The same condition applies as for `holdEnded`. */
+  lossReported(request: LockRequest, reason: EndReason): void {
+    if (reason === 'session-ended') this.sessionExpiring(request.session);
+    const cause = this.#causeOf(request, reason, true);
+    for (const part of partsOf(request)) this.#consider(part, cause, undefined, true);
+  }
+
   #causeOf(
     { session, flags }: LockRequest,
     reason: EndReason | undefined,
@@ -188,7 +195,7 @@ export class History {
    * Queues a history line if the lock was held for long, kept others waiting or was lost. Returns whether one of these
    * applied, even if the rate limit dropped the line.
    */
-  #consider(part: LockRequest, cause: HoldCause, force?: Force): boolean {
+  #consider(part: LockRequest, cause: HoldCause, force?: Force, isReported = false): boolean {
     const { times, clock, store, table } = this.#dependencies;
     if (store === undefined) return false;
     const queue = part.isAlone ? undefined : part.record.queue;
@@ -196,8 +203,7 @@ export class History {
     const stealer = force?.stealer?.name === part.name ? force.stealer : undefined;
     const waiter = stealer !== undefined && queue?.head === stealer ? stealer.next : queue?.head;
     const isContended = waiter !== undefined && Math.abs(waiter.order) <= times.longIndex;
-    const isLost = isLossCause(cause);
-    const isDue = isLost || (!part.isAlone && this.#periods.get(part)?.isSequel === true);
+    const isDue = isLossCause(cause) || (!part.isAlone && this.#periods.get(part)?.isSequel === true);
     const index = this.#startIndexOf(part);
     if (!isDue && index > times.longIndex && !isContended) return false;
     const until = clock.wallMs();
@@ -205,7 +211,7 @@ export class History {
     const heldMs = until - start.since;
     const waitedMs = waiter === undefined ? 0 : until - this.#startOf(Math.abs(waiter.order), until).since;
     if (!isDue && heldMs <= LONG_MS && waitedMs <= LONG_MS) return false;
-    const kind = isLost || heldMs >= VERY_LONG_MS ? 'lost' : heldMs > LONG_MS ? 'long' : 'contended';
+    const kind = kindOf(part, cause, heldMs, isReported);
     const isExpiry = cause === 'lease-expired' && isKeyExpiry(part, cause);
     const budget = this.#budgetOf(shareOf(valueIn(part.session.identity, 'credential'), isExpiry));
     // A key with a random value may be the lock of a crashed holder, so plain cooldowns must not use up its budget.
@@ -249,7 +255,7 @@ export class History {
   }
 
   #budgetOf(share: string): Budget {
-    const budget = this.#budgets.get(share) ?? { lost: 0, long: 0, contended: 0, pendingLength: 0 };
+    const budget = this.#budgets.get(share) ?? { lost: 0, lease: 0, long: 0, contended: 0, pendingLength: 0 };
     this.#budgets.set(share, budget);
     return budget;
   }
@@ -260,7 +266,7 @@ export class History {
     this.#pending = '';
     for (const [share, budget] of this.#budgets) {
       budget.pendingLength = 0;
-      if (Math.max(budget.lost, budget.long, budget.contended) <= this.#dependencies.times.nowMs)
+      if (Math.max(budget.lost, budget.lease, budget.long, budget.contended) <= this.#dependencies.times.nowMs)
         this.#budgets.delete(share);
     }
     return lines;
@@ -423,6 +429,17 @@ export class History {
 
 function openSpan(wallMs: number): OpenSpan {
   return { since: wallMs, until: wallMs, hasHolds: false, dropped: new NameCover(), droppedAt: 0 };
+}
+
+/**
+ * Programs let leases expire on purpose, as a throttle, so those must not use the budget of losses. If its holder has
+ * reported the expiry, a lease counts by its duration. Otherwise the holder may have crashed, and its record must not
+ * compete with a flood of releases either.
+ */
+function kindOf(part: LockRequest, cause: HoldCause, heldMs: number, isReported: boolean): Kind {
+  const byDuration = heldMs > LONG_MS ? 'long' : 'contended';
+  if (cause === 'lease-expired' && !(part.session instanceof KeyedLock)) return isReported ? byDuration : 'lease';
+  return isLossCause(cause) || heldMs >= VERY_LONG_MS ? 'lost' : byDuration;
 }
 
 /** Returns false if the budget has no room for another line. */

@@ -79,7 +79,7 @@ export class FixtureNode {
   readonly #fixture: GatewayFixture;
   readonly #name: NodeId;
   readonly metrics = new MetricsRegistry();
-  readonly #sink = new NodeSink(this.leases, this.clock, this.metrics);
+  readonly sink = new NodeSink(this.leases, this.clock, this.metrics);
   readonly #leaseDriver: LeaseDriver;
   /** Actions that are queued while the node is stopped. */
   #held: (() => void)[] | undefined;
@@ -129,6 +129,7 @@ export class FixtureNode {
       random: () => fixture.nextRandom++,
       electionTimeoutMs: 500,
       hasGroupCommit: false,
+      lossReports: this.sink.lossReports,
       tableBudgetOf: (member) => fixture.budgets.get(member),
       peers: {
         sendApp: (to, payload) => {
@@ -161,9 +162,9 @@ export class FixtureNode {
       metrics: this.metrics,
     });
     // Replay the existing log before connecting the sink to the gateway, so that old entries notify no client.
-    fixture.applyTo(table, this.#sink);
-    this.#sink.sessions = this.requests.sessions;
-    this.#sink.keyed = this.requests.keyed;
+    fixture.applyTo(table, this.sink);
+    this.sink.sessions = this.requests.sessions;
+    this.sink.keyed = this.requests.keyed;
     turns.start(() => {
       this.requests.propose();
       this.#leaseDriver.proposeExpiries();
@@ -233,8 +234,8 @@ export class FixtureNode {
     // This fixture delivers peer messages synchronously, and one that arrives during a turn schedules no further turn.
     // Propose the commands from such messages here.
     this.requests.propose();
-    this.#sink.onApply(0, 0);
-    this.#fixture.applyTo(this.table, this.#sink, this.lastIndex);
+    this.sink.onApply(0, 0);
+    this.#fixture.applyTo(this.table, this.sink, this.lastIndex);
     if (this.#fixture.leader === this.#name) this.requests.onReadsConfirmed(this.#fixture.round as ReadRound);
     this.requests.answer();
     this.gateway.flush();

@@ -1,0 +1,204 @@
+/** The history and the metrics of locks that a running client loses before the cluster ends them. */
+import type { HeldLock, LockClient, Tick } from '@lockd/client';
+import { TestCluster } from 'lockd/service';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { ignore, range } from './each-fixture.ts';
+import { never, untilAborted } from './schedule-fixture.ts';
+
+async function setUp() {
+  const { cluster, internet, nodes, hostOf, history, metrics } = await TestCluster.open();
+  onTestFinished(() => cluster.close());
+  vi.spyOn(process, 'emitWarning').mockImplementation(ignore);
+  // A node records a history only once it knows that it has caught up.
+  await cluster.advance('3s');
+  const connect: TestCluster['connect'] = (options) =>
+    cluster.connect({ prefix: 'app/', sessionTtl: '4s', onReleaseError: ignore, ...options });
+  const search = async (prefix: string, isLostOnly: boolean): Promise<string[]> => {
+    const query = { name: '', since: 0, until: Number.MAX_SAFE_INTEGER, limit: 200 };
+    const found = await cluster.advanceUntil(history({ ...query, search: { prefixes: [prefix], isLostOnly } }));
+    return (found?.holds ?? []).map(({ name, cause }) => `${name} ${cause}`).sort();
+  };
+  /** The counters of losses, summed over the nodes. */
+  const counted = (): Record<string, number> => {
+    const sums: Record<string, number> = {};
+    for (const [, cause = '', count] of metrics()
+      .join('')
+      .matchAll(/^lockd_holds_ended_total\{cause="(?!released)(.+)"\} ([1-9]\d*)/gm))
+      sums[cause] = (sums[cause] ?? 0) + Number(count);
+    return sums;
+  };
+  /** Waits until the cluster would have ended every lock by itself. */
+  const losses = async () => {
+    await cluster.advance('12s');
+    return { listed: await search('', true), counted: counted() };
+  };
+  /** Cuts the nodes off from each other, so that none can expire a session. */
+  const outage = async (): Promise<void> => {
+    const mends = nodes.flatMap((one) => nodes.map((other) => (one === other ? ignore : internet.cut(one, other))));
+    await cluster.advance('10s');
+    for (const mend of mends) mend();
+  };
+  const firstTick = (client: LockClient, body: (tick: Tick) => unknown): Promise<unknown> =>
+    cluster.advanceUntil(
+      new Promise<void>((started) => {
+        let runs = 0;
+        client.schedule('job', '@every 5s', { maxHold: '2s', onError: ignore }, (tick) => {
+          started();
+          return runs++ === 0 ? body(tick) : undefined;
+        });
+      }),
+    );
+  return { cluster, internet, nodes, hostOf, metrics, connect, search, losses, outage, firstTick };
+}
+
+describe.each<[string, (client: LockClient, options: object) => Promise<HeldLock>, string[]]>([
+  ['a lock', (client, options) => client.acquire('a', options), ['app/a']],
+  ['a permit', (client, options) => client.semaphore('a', { limit: 2 }).acquire(options), ['app/a']],
+  ['an acquireAll', (client, options) => client.acquireAll(['a', 'b'], options), ['app/a', 'app/b']],
+])('%s', (_, take, names) => {
+  test.each([
+    [{ maxHold: '2s' }, 'max-hold'],
+    [{ lease: 400 }, 'lease-expired'],
+  ])('with %j is recorded once as lost', async (options, cause) => {
+    const { connect, search, losses } = await setUp();
+    await take(await connect(), options);
+    const listed = names.map((name) => `${name} ${cause}`);
+    expect(await losses()).toEqual({ listed, counted: { [cause]: 1 } });
+    expect(await search('', false)).toEqual(listed);
+  });
+});
+
+test('an outage loses the held locks, each by its own cause, but not one that was released in time', async () => {
+  const { cluster, connect, losses, outage } = await setUp();
+  const client = await connect();
+  await Promise.all([client.acquire('kept'), client.acquire('leased', { lease: '2s' })]);
+  const released = await client.acquire('released');
+  void cluster.sleep(10).then(() => released.release().catch(ignore));
+  await outage();
+  expect(await losses()).toEqual({
+    listed: ['app/kept session-expired', 'app/leased lease-expired'],
+    counted: { 'session-ended': 1, 'lease-expired': 1 },
+  });
+});
+
+test('a suspended client with onDisconnect has lost its session, and not its connection', async () => {
+  const { cluster, connect, losses } = await setUp();
+  const client = await connect({ onDisconnect: 'release' });
+  void (await client.acquire('a')).signal;
+  await cluster.setClockOffset(client, '5s');
+  expect((await losses()).listed).toEqual(['app/a session-expired']);
+});
+
+test('a loss that only a follower has received is counted, and wins in the merged history', async () => {
+  const { cluster, internet, nodes, hostOf, metrics, connect, search, losses } = await setUp();
+  const client = await connect({ sessionTtl: '1m' });
+  const leader = nodes[metrics().findIndex((text) => text.includes('\nlockd_raft_is_leader 1'))] as string;
+  internet.refuse(hostOf(client), leader);
+  internet.reset(hostOf(client), leader);
+  await cluster.advanceUntil(client.acquire('a', { maxHold: '5s' }));
+  expect(await losses()).toEqual({ listed: ['app/a max-hold'], counted: { 'max-hold': 1 } });
+  expect(await search('', false)).toEqual(['app/a max-hold']);
+  expect(metrics()[nodes.indexOf(leader)]).toContain('lockd_holds_ended_total{cause="max-hold"} 0');
+});
+
+test('if an abort listener closes the client, only the lost lock counts', async () => {
+  const { connect, losses } = await setUp();
+  const client = await connect();
+  await client.acquire('other');
+  (await client.acquire('a', { maxHold: '2s' })).signal.addEventListener('abort', () => void client.close());
+  expect(await losses()).toEqual({ listed: ['app/a max-hold'], counted: { 'max-hold': 1 } });
+});
+
+test('a close reports 5,000 locks, and frees the others too', { tags: 'thorough' }, async () => {
+  const { cluster, connect, losses } = await setUp();
+  const client = await connect();
+  const [first] = await cluster.advanceUntil(Promise.all(range(5100).map((each) => client.acquire(`${each}`))));
+  void first?.signal;
+  await cluster.setClockOffset(client, '5s');
+  expect((await losses()).counted).toEqual({ 'session-ended': 5000 });
+  expect(await client.list()).toEqual([]);
+});
+
+describe('a tick that reaches its maxHold is lost', () => {
+  const LOST = { listed: ['app/job max-hold'], counted: { 'max-hold': 1 } };
+
+  test.each([
+    ['stops', untilAborted],
+    ['ignores its signal', never],
+  ])('if it %s', async (_, body) => {
+    const { connect, losses, firstTick } = await setUp();
+    await firstTick(await connect(), body);
+    expect(await losses()).toEqual(LOST);
+  });
+
+  test('if its session is lost before the release arrives', async () => {
+    const { connect, losses, outage, firstTick } = await setUp();
+    await firstTick(await connect(), untilAborted);
+    await outage();
+    expect(await losses()).toEqual(LOST);
+  });
+
+  test('if its client is closed by force while it runs', async () => {
+    const { cluster, connect, losses, firstTick } = await setUp();
+    const client = await connect();
+    await firstTick(client, never);
+    await cluster.advance('3s');
+    await cluster.advanceUntil(client.close({ force: true }));
+    expect(await losses()).toEqual(LOST);
+  });
+});
+
+test('an expired re-entry is a loss only if it was the last acquire of its lock', async () => {
+  const { cluster, connect, losses } = await setUp();
+  const client = await connect();
+  const [kept, left] = [await client.acquire('kept'), await client.acquire('left')];
+  for (const lock of [kept, left]) await client.acquire(lock.name, { reentrant: lock, maxHold: '2s' });
+  await left.release();
+  await cluster.advance('3s');
+  await kept.release();
+  expect(await losses()).toEqual({ listed: ['app/left max-hold'], counted: { 'max-hold': 1 } });
+});
+
+test('a release at the last moment, a grant that arrives expired, and close() are no losses', async () => {
+  const { cluster, internet, hostOf, connect, losses } = await setUp();
+  const client = await connect({ sessionTtl: '1m' });
+  const lock = await client.acquire('a', { maxHold: '2s' });
+  await cluster.advance(Math.floor(lock.remaining) - 1);
+  await lock.release();
+  internet.lag(hostOf(client), 'in', 950_000);
+  await expect(cluster.advanceUntil(client.acquire('late', { lease: '1s', wait: 0 }))).rejects.toThrow('"late"');
+  internet.lag(hostOf(client), 'in', 0);
+  await cluster.advanceUntil(client.acquire('b', { maxHold: '1m' }));
+  client.withLock('c', (held) => untilAborted(held as Tick)).catch(ignore);
+  await cluster.advance('2s');
+  await cluster.advanceUntil(client.close());
+  expect(await losses()).toEqual({ listed: [], counted: {} });
+});
+
+test.each([
+  ['2s', {}],
+  ['70s', {}],
+  ['2s', { lockDelay: '1s' }],
+])('leases of %s with %j that expire on purpose hide no other loss', { tags: 'thorough' }, async (lease, more) => {
+  const { cluster, connect, search } = await setUp();
+  const client = await connect({ sessionTtl: '5m' });
+  const hold = (name: string, options: object) => client.acquire(name, { ...more, ...options });
+  await cluster.advanceUntil(Promise.all(range(2100).map((each) => hold(`throttle/${each}`, { lease }))));
+  await cluster.advance(20);
+  await hold('billing', { maxHold: lease });
+  await cluster.advance(lease as '2s');
+  await cluster.advance('15s');
+  expect(await search('app/billing', true)).toEqual(['app/billing max-hold']);
+});
+
+test('a crashed holder with a lease is recorded during a flood of expired leases', { tags: 'thorough' }, async () => {
+  const { cluster, internet, nodes, hostOf, connect, search } = await setUp();
+  const [web, worker] = [await connect(), await connect()];
+  await worker.acquire('billing', { lease: '2s' });
+  for (const node of nodes) internet.cut(hostOf(worker), node);
+  // Their holder gives them back just before the cluster ends the worker's lease.
+  await cluster.advance(450);
+  await cluster.advanceUntil(Promise.all(range(2100).map((each) => web.acquire(`throttle/${each}`, { lease: '2s' }))));
+  await cluster.advance('5s');
+  expect(await search('app/billing', true)).toEqual(['app/billing lease-expired']);
+});
