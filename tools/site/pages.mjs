@@ -68,7 +68,7 @@ export function writePages(folder) {
 /** The sections and links of the manual's index. The links of an indented line belong to the link before them. */
 export function sidebar() {
   const [, ...sections] = read(INDEX).split(/^## /m);
-  return sections.map((section, at) => {
+  return sections.map((section) => {
     const [title, ...lines] = section.split('\n');
     const items = [];
     for (const line of lines) {
@@ -79,6 +79,7 @@ export function sidebar() {
       if (line.startsWith(' ')) (items.at(-1).items ??= []).push(...links);
       else items.push(...links);
     }
-    return { text: title, collapsed: at > 0, items };
+    // The numbered sections are the path to production.
+    return { text: title, collapsed: !/^\d/.test(title), items };
   });
 }
