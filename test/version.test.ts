@@ -50,10 +50,10 @@ test.each(['1.0', '01.0.0', '1.0.0-', '1.0.0-rc..1', '1.0.0-rc.01', '1.0.0rc1', 
   (text) => expect(isVersion(text)).toBe(false),
 );
 
-/** The changelog lists the releases, because a download has no git history. Prereleases need not be kept. */
+/** The changelog lists the releases, because a download has no git history. A release candidate is one of them. */
 function releasesBefore(version: string, changelog: string): string[] {
-  const releases = changelog.match(/(?<=^## \[)\d+\.\d+\.\d+(?=\])/gm) ?? [];
-  return releases.filter((release) => byVersion(release, version) < 0);
+  const releases = changelog.match(/(?<=^## \[).+(?=\])/gm) ?? [];
+  return releases.filter((release) => isVersion(release) && byVersion(release, version) < 0);
 }
 
 test('every earlier release is kept for the tests of upgrades, types and data', () => {
@@ -71,9 +71,10 @@ test('every earlier release is kept for the tests of upgrades, types and data', 
 
 test.each([
   ['0.10.0', ['0.9.0']],
-  ['1.0.0-rc.2', ['0.10.0', '0.9.0']],
-  ['1.0.0', ['0.10.0', '0.9.0']],
-  ['1.0.1-0', ['1.0.0', '0.10.0', '0.9.0']],
+  ['1.0.0-rc.1', ['0.10.0', '0.9.0']],
+  ['1.0.0-rc.2', ['1.0.0-rc.1', '0.10.0', '0.9.0']],
+  ['1.0.0', ['1.0.0-rc.1', '0.10.0', '0.9.0']],
+  ['1.0.1-0', ['1.0.0', '1.0.0-rc.1', '0.10.0', '0.9.0']],
 ])('version %s must keep %j', (version, expected) => {
   const headings = ['Unreleased', '1.0.0', '1.0.0-rc.1', '0.10.0', '0.9.0'].map((name) => `## [${name}]\n`);
   expect(releasesBefore(version, headings.join(''))).toEqual(expected);
