@@ -432,14 +432,15 @@ function openSpan(wallMs: number): OpenSpan {
 }
 
 /**
- * Programs let leases expire on purpose, as a throttle, so those must not use the budget of losses. If its holder has
- * reported the expiry, a lease counts by its duration. Otherwise the holder may have crashed, and its record must not
- * compete with a flood of releases either.
+ * Programs let leases expire on purpose, as a throttle, so those must not use the budget of losses. A lease whose
+ * holder has reported the expiry counts by its duration, like a release. A very long one, or that of a holder that may
+ * have crashed, must not compete with a flood of shorter holds.
  */
 function kindOf(part: LockRequest, cause: HoldCause, heldMs: number, isReported: boolean): Kind {
-  const byDuration = heldMs > LONG_MS ? 'long' : 'contended';
-  if (cause === 'lease-expired' && !(part.session instanceof KeyedLock)) return isReported ? byDuration : 'lease';
-  return isLossCause(cause) || heldMs >= VERY_LONG_MS ? 'lost' : byDuration;
+  const byDuration = heldMs >= VERY_LONG_MS ? 'lost' : heldMs > LONG_MS ? 'long' : 'contended';
+  if (cause === 'lease-expired' && !(part.session instanceof KeyedLock))
+    return isReported && byDuration !== 'lost' ? byDuration : 'lease';
+  return isLossCause(cause) ? 'lost' : byDuration;
 }
 
 /** Returns false if the budget has no room for another line. */
