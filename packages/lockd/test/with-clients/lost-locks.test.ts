@@ -109,6 +109,16 @@ test('if an abort listener closes the client, only the lost lock counts', async 
   expect(await losses()).toEqual({ listed: ['app/a max-hold'], counted: { 'max-hold': 1 } });
 });
 
+test('if an abort listener closes the client, the lockDelay of the lost lock still applies', async () => {
+  const { cluster, connect, losses } = await setUp();
+  const [client, other] = [await connect(), await connect()];
+  const lock = await client.acquire('a', { maxHold: '2s', lockDelay: '10s' });
+  lock.signal.addEventListener('abort', () => void client.close());
+  await cluster.advance('5s');
+  expect((await other.tryAcquire('a')).ok).toBe(false);
+  expect(await losses()).toEqual({ listed: ['app/a max-hold'], counted: { 'max-hold': 1 } });
+});
+
 test('a close reports 5,000 locks, and frees the others too', { tags: 'thorough' }, async () => {
   const { cluster, connect, losses } = await setUp();
   const client = await connect();
@@ -189,6 +199,18 @@ test.each([
   await cluster.advance(lease as '2s');
   await cluster.advance('15s');
   expect(await search('app/billing', true)).toEqual(['app/billing max-hold']);
+});
+
+test('an expired lease of over a minute is recorded during a flood of releases', { tags: 'thorough' }, async () => {
+  const { cluster, connect, search } = await setUp();
+  const client = await connect();
+  await client.acquire('billing', { lease: '70s' });
+  // The flood ends just before the client's deadline, which is at 68.5 s.
+  await cluster.advance(66_480);
+  const work = (each: number) => client.withLock(`request/${each}`, () => cluster.sleep('2s'));
+  await cluster.advanceUntil(Promise.all(range(2100).map(work)));
+  await cluster.advance('3s');
+  expect(await search('app/billing', true)).toEqual(['app/billing lease-expired']);
 });
 
 test('a crashed holder with a lease is recorded during a flood of expired leases', { tags: 'thorough' }, async () => {
