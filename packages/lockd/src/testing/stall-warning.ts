@@ -1,4 +1,5 @@
 import type { Clock } from '../support/clock.ts';
+import { onFailedExit } from './failed-exit.ts';
 
 /**
  * The warning that a test is stuck is emitted after this much real time without activity in the test cluster. A test
@@ -12,7 +13,7 @@ const TIMEOUT_MS = 1000;
  */
 export class StallWarning {
   readonly #clock: Pick<Clock, 'after'>;
-  /** Describes what is waiting for time to pass. Undefined if nothing is. */
+  /** Describes what the test may be waiting for, and the remedy. Undefined if nothing is waiting. */
   readonly #findCause: () => Promise<string | undefined>;
   readonly #warn: (message: string) => void;
   #moves = 0;
@@ -49,7 +50,10 @@ export class StallWarning {
     if (this.#isArmed || this.#isOver) return;
     this.#isArmed = true;
     const moves = this.#moves;
+    // On Node.js 20, `node:test` fails a stuck test and exits before this timer fires.
+    const forgetExit = onFailedExit(() => void this.#check());
     this.#clock.after(TIMEOUT_MS, () => {
+      forgetExit();
       this.#isArmed = false;
       if (this.#moves === moves) void this.#check();
       else this.#arm();
@@ -64,8 +68,6 @@ export class StallWarning {
     this.#isChecking = false;
     if (cause === undefined || this.#isOver) return;
     this.#isOver = true;
-    this.#warn(
-      `the virtual clock of the test cluster is not advancing, and ${cause}: call cluster.advanceUntil(promise) or cluster.advance('5s')`,
-    );
+    this.#warn(`the virtual clock of the test cluster is not advancing, and ${cause}`);
   }
 }

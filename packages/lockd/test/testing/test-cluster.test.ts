@@ -272,7 +272,8 @@ describe('the virtual time of a test cluster', () => {
     tags: 'thorough',
   }, async () => {
     const cluster = await start();
-    await expect(cluster.advanceUntil(new Promise(() => {}))).rejects.toThrow('within five minutes');
+    await expect(cluster.advanceUntil(new Promise(() => {}))).rejects.toThrow(/within five minutes[^,]*$/);
+    await expect(cluster.advanceUntil(cluster.crash(await cluster.connect()))).rejects.toThrow('a client has crashed');
   });
 });
 
@@ -350,6 +351,18 @@ describe('the warning for a test that does not advance time', () => {
     });
     expect(await leaderless).toMatch(/the test cluster has no leader/);
   });
+
+  test('after a crash, the warning about a stopped clock has the remedy for a waiter too', {
+    tags: 'thorough',
+  }, async () => {
+    const message = await warningOf(async (cluster) => {
+      const [mine, theirs] = [await cluster.connect(), await cluster.connect()];
+      await mine.acquire('report');
+      void cluster.crash(mine);
+      theirs.acquire('report').catch(() => {});
+    });
+    expect(message).toMatch(/`void cluster\.crash\(client\)`.*a client waits for "report": call cluster\.advanceUntil/);
+  });
 });
 
 test('the warning about a test cluster’s stopped clock is emitted only once, and only if something is waiting', async () => {
@@ -377,7 +390,7 @@ test('the warning about a test cluster’s stopped clock is emitted only once, a
     notice.moved();
     await pass();
   }
-  expect(told).toEqual([expect.stringMatching(/and somebody waits: call cluster\.advanceUntil/)]);
+  expect(told).toEqual([expect.stringMatching(/is not advancing, and somebody waits$/)]);
   expect(due).toEqual([]);
 });
 
