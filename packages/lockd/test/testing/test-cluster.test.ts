@@ -65,6 +65,11 @@ describe('application code on a test cluster', () => {
     expect(locks.every((lock) => lock.held)).toBe(true);
   });
 
+  test('connect() of a test cluster accepts the `secret` of production', async () => {
+    const client = await (await start()).connect({ secret: 's'.repeat(32) });
+    expect(await client.withLock('report', () => 'done')).toBe('done');
+  });
+
   test('on a test cluster, a nested withLock() for the same name rejects immediately with LOCKD_SELF_DEADLOCK', async () => {
     const cluster = await start();
     const client = await cluster.connect();
