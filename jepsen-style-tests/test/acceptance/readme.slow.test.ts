@@ -167,4 +167,18 @@ describe('the README and the guides, as written', () => {
       rmSync(file);
     }
   });
+
+  test('the crash test in docs/guides/testing.md passes, and fails without its idempotency key', async () => {
+    const file = join(ROOT, `packages/lockd/try-${process.pid}.test.mjs`);
+    onTestFinished(() => rmSync(file));
+    const run = (source: string) => {
+      writeFileSync(file, source);
+      return execute(process.execPath, ['--test-reporter=tap', file]);
+    };
+    const source = block(readPage('docs/guides/testing.md'), 'js', 'cluster.crash');
+    expect((await run(source)).stdout).toMatch(/^# pass 1$/m);
+    await expect(run(source.replace('charge(id, idempotencyKey)', 'charge(id)'))).rejects.toMatchObject({
+      stdout: expect.stringContaining('crash at step 2'),
+    });
+  });
 });
