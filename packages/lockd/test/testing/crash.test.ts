@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { HeldLock, LockClient } from '@lockd/client';
 import fastify from 'fastify';
 import { type TestCluster, testCluster } from 'lockd/testing';
@@ -167,7 +167,7 @@ describe('a crashed client of a test cluster', () => {
     const [notices, { date }] = [new Notices(), cluster];
     notices.ofPromise('close', client.close());
     void cluster.crash(client);
-    for (let turn = 0; turn < 3; turn++) await cluster.advance(0);
+    for (let turn = 0; turn < 20; turn++) await nextTurn();
     expect([notices.seen, cluster.date]).toEqual([[], date]);
   });
 
