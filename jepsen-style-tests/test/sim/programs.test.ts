@@ -3,6 +3,7 @@ import { HANG_MS, sampleSize } from '@lockd/testkit';
 import { LockTable, TestCluster } from 'lockd/service';
 import { describe, expect, test, vi } from 'vitest';
 import { checkSeed } from '../../src/sim/service/mixed/check-seed.ts';
+import { LossCheck } from '../../src/sim/service/mixed/loss-check.ts';
 import type { Program, ProgramClient, Step, Task } from '../../src/sim/service/mixed/program.ts';
 import { runProgram } from '../../src/sim/service/mixed/run-program.ts';
 import { CANCELLED } from '../../src/sim/service/mixed/scope.ts';
@@ -321,5 +322,25 @@ describe('a limit that is lowered under load stays low', () => {
     const { clients, tasks } = program(0, [0, { ...step, afterMs: 50 }]);
     const faults = [{ fault: 'client cut off', client: 0, afterMs: 500, forMs: 20_000 }] as const;
     await expect(runProgram({ clients, tasks, faults })).resolves.toBeUndefined();
+  });
+});
+
+describe('a client reports only the locks that it has lost', () => {
+  const { clients, tasks } = program(0, [0, withLock('a', 1000, {}, { call: 'sleep', ms: 0 })]);
+  const faults = [{ fault: 'quorum lost', client: 0, afterMs: 500, forMs: 20_000 }] as const;
+
+  test('so not one that it has released during an outage', async () => {
+    await expect(runProgram({ clients, tasks, faults })).resolves.toBeUndefined();
+  });
+
+  test('and the check fails if its close reports that one', async () => {
+    // oxlint-disable-next-line typescript/unbound-method -- it is applied to the check below
+    const { sent } = LossCheck.prototype;
+    vi.spyOn(LossCheck.prototype, 'sent').mockImplementation(function (this: LossCheck, message) {
+      sent.call(this, message[0] === 'close' ? ['close', message[1], 0, 0, [[1, 'session-expired']]] : message);
+    });
+    await expect(runProgram({ clients, tasks, faults })).rejects.toMatchObject({
+      promise: 'only lost locks are reported',
+    });
   });
 });

@@ -1,5 +1,6 @@
 import { type HolderInfo, LockdError, LockLost, type NameInfo } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
+import type { ObservedGrant } from './loss-check.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
 import {
@@ -395,6 +396,14 @@ export class Observer implements Witness {
   /** All requests so far. */
   get requests(): readonly Request[] {
     return [...this.#requests.keys()];
+  }
+
+  get grants(): readonly ObservedGrant[] {
+    return [...this.#seen.values()].map(({ grant, root, lastHeldMs }) => ({
+      grant,
+      root: root?.grant ?? grant,
+      lastHeldMs,
+    }));
   }
 
   /** Returns the locks that programs hold now, except those that may have been stolen or revoked. */

@@ -2,12 +2,14 @@
 import { AsyncResource } from 'node:async_hooks';
 import { type ConnectOptions, type LockClient, LockdError } from '@lockd/client';
 import { LATEST_LEVEL, type OpenTestCluster, TestCluster } from 'lockd/service';
+import { TransportTap } from '../../../workload/transport-tap.ts';
 import { FencedAccount } from '../../world/fenced-account.ts';
 import { Violation } from '../../world/violation.ts';
 import { BatchBook } from './batch-book.ts';
 import { runSteps } from './calls.ts';
 import { HistoryCheck } from './history-check.ts';
 import { LatchBook } from './latch-book.ts';
+import { LossCheck } from './loss-check.ts';
 import { Observer } from './observer.ts';
 import type { Fault, Program, ProgramClient, Step } from './program.ts';
 import type { Actor, Grant, Stage } from './scope.ts';
@@ -31,9 +33,15 @@ export interface RunSettings {
  * Resolves if the program keeps all guarantees. Rejects with a `Violation`, or with an error of the code under test.
  */
 export async function runProgram(program: Program, settings: RunSettings = {}): Promise<void> {
-  const opened = await TestCluster.open(settings.level);
+  const losses = new LossCheck(() => run.nowMs());
+  const opened = await TestCluster.open(
+    settings.level,
+    (own) => new TransportTap(own, {}, { nowNs: () => 0 }, [losses]),
+  );
+  const run: ProgramRun = new ProgramRun(opened, settings);
   try {
-    await new ProgramRun(opened, settings).run(program);
+    await run.run(program);
+    losses.check(run.witness.grants);
   } finally {
     await opened.cluster.close();
   }
