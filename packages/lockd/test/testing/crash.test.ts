@@ -237,3 +237,21 @@ test('crash() rejects a client of another test cluster', async () => {
   const [cluster, other] = [await start(), await start()];
   await expect(cluster.crash(await other.connect())).rejects.toThrow('needs a client of this test cluster');
 });
+
+test('a leader whose loop is given cluster.sleep itself is succeeded after a crash', async () => {
+  const cluster = await testCluster();
+  onTestFinished(() => cluster.close());
+  const { sleep } = cluster;
+  const polls: string[] = [];
+  for (const name of ['first', 'second']) {
+    const client = await cluster.connect({ sessionTtl: '3s' });
+    void client.election('poller').run(async ({ signal }) => {
+      while (!signal.aborted) {
+        if (polls.push(name) === 2) await cluster.crash(client);
+        await sleep('2s');
+      }
+    });
+  }
+  await cluster.advance('6s');
+  expect(polls).toEqual(['first', 'first', 'second']);
+});
