@@ -42,8 +42,9 @@ Exit codes:
     0  success
     1  failure; for "run": the lock is busy (-E changes this code)
    64  invalid usage or configuration
-   69  no node responds, there is no leader, the credentials are missing or
-       not accepted, or the endpoints belong to different clusters
+   69  no node responds, there is no leader ("status": only with --check), the
+       credentials are missing or not accepted, or the endpoints belong to
+       different clusters
    70  a bug in lockd: please report it with the log
    71  a port is in use, or cannot be bound
    73  the data directory is in use by another process, or cannot be used
