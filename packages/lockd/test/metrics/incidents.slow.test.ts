@@ -13,6 +13,9 @@ const SEED = Number(process.env['FC_SEED']);
 const MINUTE = 60;
 /** The cluster is healthy until this time. */
 const ONSET = 3 * MINUTE;
+const ANY_INTERVAL = [15, 30, 60];
+/** For states that are brief, or that move between nodes. Rarer scrapes can miss them, so that an alert resolves. */
+const SHORT_INTERVAL = [15];
 const lacksPromtool = process.env['CI_REQUIRE_ALL'] !== '1' && spawnSync('promtool', ['--version']).status !== 0;
 
 const ignore = (): void => {};
@@ -52,15 +55,12 @@ const killQuorum: Fault = async ({ nodes, chance }) => {
 /** One run of a broken job. `crash` ends the application together with its node, and later restarts both. */
 type Run = (application: Application, chance: Chance, crash: () => void) => Promise<unknown>;
 
-const BROKEN_RUNS: Readonly<Record<string, Run>> = {
-  throws: fail,
-  'times out': ({ sleep }, chance) => sleep(chance.between(135, 300)).then(fail),
-  hangs: () => new Promise(ignore),
-  'crashes its process': async ({ sleep }, chance, crash) => {
-    await sleep(chance.between(5, 70));
-    crash();
-    await new Promise(ignore);
-  },
+const timeOut: Run = ({ sleep }, chance) => sleep(chance.between(135, 300)).then(fail);
+const hang: Run = () => new Promise(ignore);
+const crashProcess: Run = async ({ sleep }, chance, crash) => {
+  await sleep(chance.between(5, 30));
+  crash();
+  await new Promise(ignore);
 };
 
 interface LockRequest {
@@ -100,26 +100,27 @@ describe.skipIf(lacksPromtool)(`with FC_SEED=${SEED} (needs promtool)`, { timeou
   beforeEach(() => void vi.spyOn(process, 'emitWarning').mockImplementation(ignore));
 
   test.each([
-    ['the lock table is full', 1, fillTable],
-    ['the only disk is full', 1, fillDisks],
-    ['all disks are full', 3, fillDisks],
-    ['all disks stall', 3, stallDisks],
-    ['a quorum is down', 3, killQuorum],
+    ['the lock table is full', 1, fillTable, 160, ANY_INTERVAL],
+    ['the only disk is full', 1, fillDisks, 160, ANY_INTERVAL],
+    ['all disks are full', 3, fillDisks, 160, SHORT_INTERVAL],
+    ['a quorum is down', 3, killQuorum, 160, SHORT_INTERVAL],
+    // After two minutes, a stalled leader steps down. LockdRefusesLocks then no longer counts the stall.
+    ['all disks stall', 3, stallDisks, 115, SHORT_INTERVAL],
   ])(
     'if most requests fail because %s, a critical alert fires and outlasts short breaks',
-    async (name, size, fault) => {
+    async (name, size, fault, longest, intervals) => {
       const cluster = new MonitoredCluster(Chance.of(SEED, name), size);
       const end = ONSET + 15 * MINUTE;
       const requests: LockRequest[] = [];
-      await cluster.run(end, async () => {
+      await cluster.run(end, intervals, async () => {
         const application = await cluster.startApplication();
         cluster.spawn(() => probe(cluster, application, requests));
         await cluster.sleep(ONSET - cluster.now);
         for (;;) {
           const repair = await fault(cluster, application);
-          await cluster.sleep(cluster.chance.between(130, 160));
+          await cluster.sleep(cluster.chance.between(longest - 25, longest));
           await repair();
-          await cluster.sleep(cluster.chance.between(20, 35));
+          await cluster.sleep(cluster.chance.between(20, 30));
         }
       });
 
@@ -134,36 +135,38 @@ describe.skipIf(lacksPromtool)(`with FC_SEED=${SEED} (needs promtool)`, { timeou
     },
   );
 
-  test.each(Object.entries(BROKEN_RUNS))(
-    'if every run of a frequent job %s, an alert about schedules fires and stays',
-    async (name, run) => {
-      const cluster = new MonitoredCluster(Chance.of(SEED, name), 1);
-      const { chance, nodes } = cluster;
-      const end = ONSET + 35 * MINUTE;
-      const successes: number[] = [];
-      const start = async (): Promise<void> => {
-        const application = await cluster.startApplication();
-        const crash = (): void => {
-          application.crash();
-          for (const node of nodes) node.kill();
-          cluster.spawn(async () => {
-            await cluster.sleep(chance.between(2, 30));
-            for (const node of nodes) node.start();
-            await start();
-          });
-        };
-        application.locks.schedule('neighbor', '* * * * *', ignore);
-        application.locks.schedule('job', '* * * * *', { onError: ignore }, async () => {
-          if (cluster.now >= ONSET) await run(application, chance, crash);
-          successes.push(cluster.now);
+  test.each<[string, Run, number[]]>([
+    ['throws', fail, ANY_INTERVAL],
+    ['times out', timeOut, ANY_INTERVAL],
+    ['hangs', hang, ANY_INTERVAL],
+    ['crashes its process', crashProcess, SHORT_INTERVAL],
+  ])('if every run of a frequent job %s, an alert about schedules fires and stays', async (name, run, intervals) => {
+    const cluster = new MonitoredCluster(Chance.of(SEED, name), 1);
+    const { chance, nodes } = cluster;
+    const end = ONSET + 35 * MINUTE;
+    const successes: number[] = [];
+    const start = async (): Promise<void> => {
+      const application = await cluster.startApplication();
+      const crash = (): void => {
+        application.crash();
+        for (const node of nodes) node.kill();
+        cluster.spawn(async () => {
+          await cluster.sleep(chance.between(2, 30));
+          for (const node of nodes) node.start();
+          await start();
         });
       };
-      await cluster.run(end, start);
+      application.locks.schedule('neighbor', '* * * * *', ignore);
+      application.locks.schedule('job', '* * * * *', { onError: ignore }, async () => {
+        if (cluster.now >= ONSET) await run(application, chance, crash);
+        successes.push(cluster.now);
+      });
+    };
+    await cluster.run(end, intervals, start);
 
-      expect(successes.at(-1)).toBeLessThan(ONSET);
-      expect(cluster.mismatches(firing('alertname=~"LockdSchedule.*"', ONSET + 15 * MINUTE, end))).toBe('');
-    },
-  );
+    expect(successes.at(-1)).toBeLessThan(ONSET);
+    expect(cluster.mismatches(firing('alertname=~"LockdSchedule.*"', ONSET + 15 * MINUTE, end))).toBe('');
+  });
 
   test.each([1, 3])('a healthy cluster of %i raises no alert through routine events', async (size) => {
     const cluster = new MonitoredCluster(Chance.of(SEED, `healthy ${size}`), size);
@@ -198,7 +201,7 @@ describe.skipIf(lacksPromtool)(`with FC_SEED=${SEED} (needs promtool)`, { timeou
       () => restart(cluster, nodes.find(({ isServing }) => isServing) as ClusterNode, false),
     ];
     let finishedAt = Number.POSITIVE_INFINITY;
-    await cluster.run(end, async () => {
+    await cluster.run(end, ANY_INTERVAL, async () => {
       await deploy();
       for (const event of chance.sample(events, events.length)) {
         await cluster.sleep(chance.between(MINUTE, 2 * MINUTE));

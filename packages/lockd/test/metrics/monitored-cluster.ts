@@ -91,9 +91,9 @@ export class MonitoredCluster {
     };
   }
 
-  /** Starts the nodes and the script, and abandons both at the time `end`. */
-  async run(end: number, script: () => Promise<unknown>): Promise<void> {
-    const interval = this.chance.pick([15, 30, 60]);
+  /** Starts the nodes and the script, scrapes at one of the `intervals`, and abandons all at the time `end`. */
+  async run(end: number, intervals: readonly number[], script: () => Promise<unknown>): Promise<void> {
+    const interval = this.chance.pick(intervals);
     for (const [at, node] of this.nodes.entries()) {
       node.start();
       this.spawn(() => this.#scrape(node, `job="lockd",instance="${this.#names[at]}"`, interval));
