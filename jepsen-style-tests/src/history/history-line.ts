@@ -67,6 +67,8 @@ export interface HistoryLine {
   readonly lastHeld?: number;
   /** For an `expire` line: when `lock.signal` aborted, which notifies the holder of the loss. */
   readonly told?: number;
+  /** For an `expire` line: whether the holder listened to `lock.signal`. If so, no `told` means that it never aborted. */
+  readonly listening?: boolean;
   /** For an `expire` line: until when the grant may last if a lease extension without a response took effect. */
   readonly latest?: number;
   /** For an `expire` line: whether the holder's process was frozen or blocked around the end of the grant. */

@@ -159,6 +159,7 @@ export function parseHistoryLine(text: string, where = 'history'): HistoryLine {
     ...(latest === undefined ? {} : { latest }),
     ...(lastHeld === undefined ? {} : { lastHeld }),
     ...(told === undefined ? {} : { told }),
+    ...(fields['listening'] === true ? { listening: true } : {}),
     ...(fields['stalled'] === true ? { stalled: true } : {}),
   };
 }

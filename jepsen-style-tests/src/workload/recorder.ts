@@ -389,6 +389,7 @@ export class Recorder {
         ...mode,
         ...(hold.lastHeldNs === undefined ? {} : { lastHeld: hold.lastHeldNs }),
         ...(hold.notifiedNs === undefined ? {} : { told: hold.notifiedNs }),
+        listening: true,
         ...(hold.latestNs === undefined ? {} : { latest: hold.latestNs }),
         ...(stalled ? { stalled: true } : {}),
       });
