@@ -5,6 +5,7 @@ import { PROCESS_WORKLOADS, type ProcessWorkload, type WorkerSpec } from '../wor
 import { ClientProcess } from './client-process.ts';
 import type { Collector } from './collector.ts';
 import type { JepsenOptions } from './options.ts';
+import { preloadOf } from './planted-bugs.ts';
 import { StartTimeout } from './start-timeout.ts';
 import type { Store } from './store.ts';
 
@@ -121,6 +122,7 @@ export class ClientPool {
     };
     const client = new ClientProcess(spec, (report) => this.#collector.take(name, report), {
       clock: this.#clockFor(name),
+      preload: preloadOf(this.#options.planted),
     });
     this.#processes.add(client);
     client.onDeath = (isExpected, words) => {

@@ -38,7 +38,7 @@ export const USAGE: string = `npm run jepsen -- [options]
   --election-timeout MS   (default 500)
   --check FILE...   only judge these histories, of this harness or of another program; a directory for all in it
   --control etcd    the harness's own test: the protected sets under etcd's locks, where it must see what they lose
-  --planted NAME    a bug in the nodes, with the faults that show it unless others are chosen; --planted list
+  --planted NAME    a bug in lockd, with the settings that show it unless others are chosen; --planted list
   --list            only list faults and workloads
 
 exit code: 0 clean, 1 a verdict failed, 2 too little happened to judge, or it could not be run`;
@@ -128,7 +128,7 @@ export function parseCommand(args: readonly string[], seed: number): Command {
   for (const name of ['planted', 'election-timeout'])
     if (isEmbedded && values[name] !== undefined) throw new UsageError(`--${name} does not work with --embedded`);
   const usable = workloadsOf(isEmbedded);
-  const chosen = names('workload') ?? ['all'];
+  const chosen = names('workload') ?? planted?.workloads ?? ['all'];
   const workloads = new Set<ProcessWorkload>();
   for (const name of chosen) {
     const matches = usable.filter((workload) => name === 'all' || name === workload);
@@ -142,7 +142,12 @@ export function parseCommand(args: readonly string[], seed: number): Command {
     throw new UsageError((error as Error).message);
   }
   const electionTimeoutMs = whole('election-timeout', 500, 50, 60_000);
-  const ttlMs = whole('ttl', Math.max(defaultTtlMs(setup), 4 * electionTimeoutMs), 4 * electionTimeoutMs, 600_000);
+  const ttlMs = whole(
+    'ttl',
+    Math.max(planted?.ttlMs ?? defaultTtlMs(setup), 4 * electionTimeoutMs),
+    4 * electionTimeoutMs,
+    600_000,
+  );
   return {
     type: 'run',
     options: {
@@ -157,7 +162,7 @@ export function parseCommand(args: readonly string[], seed: number): Command {
       planted: planted?.name,
       ttlMs,
       electionTimeoutMs,
-      clients: whole('clients', 4, 1, 32),
+      clients: whole('clients', planted?.clients ?? 4, 1, 32),
     },
   };
 }

@@ -9,7 +9,6 @@ import { Cluster, type ClusterEvent, nodeNames } from '../cluster/cluster.ts';
 import { FakeClock, fakeTimeLibrary } from '../cluster/fake-clock.ts';
 import { Namespaces, namespaceProblem } from '../cluster/namespaces.ts';
 import { Network } from '../cluster/network.ts';
-import type { NodeSpec } from '../cluster/node-process.ts';
 import { emptyDirectory } from '../cluster/run-directory.ts';
 import { mountSmallVolume } from '../nemesis/disk-faults.ts';
 import type { Fault, FaultContext, FaultRecord } from '../nemesis/fault.ts';
@@ -18,6 +17,7 @@ import { Random } from '../random.ts';
 import { ClientPool } from './client-pool.ts';
 import { Collector } from './collector.ts';
 import { defaultTtlMs, type JepsenOptions, workloadsOf } from './options.ts';
+import { preloadOf } from './planted-bugs.ts';
 import { judgeRun } from './run-checks.ts';
 import { StartTimeout } from './start-timeout.ts';
 import { Store } from './store.ts';
@@ -90,7 +90,7 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
     random: new Random(process.pid * 7919 + (wallMs() % 1_000_000)),
     clockFor,
     namespaces,
-    preload: options.planted === undefined ? undefined : preloadOf(options.planted),
+    preload: preloadOf(options.planted),
     dataDirs: new Map(smallVolume === undefined ? [] : [[smallVolume.node, join(volumeDirectory, 'data')]]),
   });
   const collector = new Collector(directory);
@@ -270,10 +270,6 @@ export function directoryOf(options: JepsenOptions): string {
     options.out ??
       join('jepsen-out', `${new Date(wallMs()).toISOString().replaceAll(/[:.]/g, '-')}-seed-${options.seed}`),
   );
-}
-
-export function preloadOf(planted: string): NodeSpec['preload'] {
-  return { module: new URL('./plant-process.js', import.meta.url).href, environment: { JEPSEN_PLANTED: planted } };
 }
 
 /** The command that repeats a run. */

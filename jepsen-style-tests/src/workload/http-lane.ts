@@ -146,6 +146,9 @@ class Acquisition {
     this.#releasedNs = time.nowNs();
     report({ type: 'releasing', owner: this.#line.owner, at: this.#releasedNs });
     await this.#call('release');
+    // On a busy machine, few of the random delays outlast the release.
+    if (this.#replies.release.some(({ status }) => status === 200) && random.chance(0.2))
+      this.#duplicates.push(this.#repeat('acquire', 0));
   }
 
   /** Waits for the duplicates, then checks all responses and completes the history. */
