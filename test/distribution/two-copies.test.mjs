@@ -1,4 +1,4 @@
-// Loads this build and the last release into one process, as when a dependency brings its own version of lockd.
+// Loads this build and the newest release into one process, as when a dependency brings its own version of lockd.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -7,12 +7,11 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { execute } from '../../scripts/installs/execute.mjs';
-import { Release, releasesSince, reservePorts } from '../../tools/testkit/index.js';
+import { NEWEST_RELEASE, Release, reservePorts } from '../../tools/testkit/index.js';
 import { archive } from './archive.ts';
 
 const APP = fileURLToPath(new URL('two-copies-app.mjs', import.meta.url));
 const THIS = 'this build';
-const LAST = releasesSince('0.6.0').at(-1);
 
 let work;
 const urls = {};
@@ -20,9 +19,9 @@ const urls = {};
 beforeAll(() => {
   work = mkdtempSync(join(tmpdir(), 'lockd-two-copies-'));
   execFileSync('tar', ['-xzf', archive, '-C', work]);
-  const release = new Release(LAST);
+  const release = new Release(NEWEST_RELEASE);
   urls[THIS] = pathToFileURL(join(work, 'package/dist/esm/index.js')).href;
-  urls[LAST] = release.urlOf('lockd/dist/esm/index.js');
+  urls[NEWEST_RELEASE] = release.urlOf('lockd/dist/esm/index.js');
   return () => {
     release.remove();
     rmSync(work, { recursive: true, force: true });
@@ -31,8 +30,8 @@ beforeAll(() => {
 
 describe.each(['this-machine', '127.0.0.1'])('with %s as peers', (peers) => {
   test.each([
-    [THIS, LAST],
-    [LAST, THIS],
+    [THIS, NEWEST_RELEASE],
+    [NEWEST_RELEASE, THIS],
   ])('an instance of %s also serves a client of %s', async (first, second) => {
     const options = {
       peers,

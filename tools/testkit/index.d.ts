@@ -96,6 +96,12 @@ export function jsonLines(text: string): Record<string, unknown>[];
 /** Orders versions, oldest first. A prerelease comes before its release. */
 export function byVersion(one: string, other: string): number;
 
+/** The commit of each release that is built from the history. */
+export const COMMITS: Readonly<Record<string, string>>;
+
+/** The newest version that is kept, which can be a prerelease. Running it needs the history. */
+export const NEWEST_RELEASE: string;
+
 /**
  * Returns `first` and every later released version, oldest first. `npm test` works without the history, so there it
  * omits the versions that are built from it.

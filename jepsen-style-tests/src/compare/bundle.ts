@@ -4,6 +4,7 @@ import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join, relative, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { COMMITS } from '@lockd/testkit';
 import { build, type Plugin } from 'esbuild';
 import { applyEdits, type Edit } from '../sim/planted/edit.ts';
 import { UsageError } from '../usage.ts';
@@ -15,15 +16,11 @@ const SOURCES = ['packages', 'jepsen-style-tests/src', 'tsconfig.base.json'];
 const COMMON = [DRIVER, 'packages/raft/src/testing/simulated-disk.ts'];
 
 export const CHECKOUT = 'checkout';
-/** The commit of each release, oldest first. */
-export const RELEASES: Readonly<Record<string, string>> = JSON.parse(
-  readFileSync(join(ROOT, 'jepsen-style-tests/releases/commits.json'), 'utf8'),
-);
 
 /** Builds the worker of a release, a commit or `CHECKOUT` in a new `folder`, and resolves to its path. */
 export async function bundleWorker(version: string, folder: string, planted?: Edit): Promise<string> {
   mkdirSync(folder);
-  const tree = version === CHECKOUT ? ROOT : extract(RELEASES[version] ?? version, folder);
+  const tree = version === CHECKOUT ? ROOT : extract(COMMITS[version] ?? version, folder);
   const outfile = join(folder, 'worker.mjs');
   await build({
     entryPoints: [join(tree, DRIVER, 'row-worker.ts')],

@@ -1,9 +1,10 @@
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { NEWEST_RELEASE } from '@lockd/testkit';
 import { type Arguments, readArguments, UsageError, wholeNumber } from '../usage.ts';
 import { reasonToAccept } from './accepted.ts';
-import { bundleWorker, CHECKOUT, RELEASES } from './bundle.ts';
+import { bundleWorker, CHECKOUT } from './bundle.ts';
 import { REGRESSIONS, type Regression } from './planted.ts';
 import { ROWS, type Row } from './rows.ts';
 import { judge, MEASURES, RULES, type Run, type Verdict } from './verdict.ts';
@@ -73,7 +74,7 @@ function rowsMatching(text: string): [string, Row][] {
 /** Prints the table, and resolves to the exit code. */
 async function compare(values: Arguments['values'], folder: string): Promise<number> {
   const candidate = String(values['candidate'] ?? CHECKOUT);
-  const against = String(values['against'] ?? Object.keys(RELEASES).at(-1));
+  const against = String(values['against'] ?? NEWEST_RELEASE);
   const rows = rowsMatching(String(values['rows'] ?? ''));
   const seed = wholeNumber('--seed', values['seed'], 1, 0, MAX_SEED);
   const againstSeed = wholeNumber('--against-seed', values['against-seed'], seed, 0, MAX_SEED);
