@@ -241,6 +241,7 @@ test('crash() rejects a client of another test cluster', async () => {
 test('a leader whose loop is given cluster.sleep itself is succeeded after a crash', async () => {
   const cluster = await testCluster();
   onTestFinished(() => cluster.close());
+  // oxlint-disable-next-line typescript/unbound-method -- the cluster has bound it
   const { sleep } = cluster;
   const polls: string[] = [];
   for (const name of ['first', 'second']) {

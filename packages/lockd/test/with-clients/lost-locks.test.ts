@@ -189,17 +189,21 @@ test.each([
   ['2s', {}],
   ['70s', {}],
   ['2s', { lockDelay: '1s' }],
-])('leases of %s with %j that expire on purpose hide no other loss', { tags: 'thorough' }, async (lease, more) => {
-  const { cluster, connect, search } = await setUp();
-  const client = await connect({ sessionTtl: '5m' });
-  const hold = (name: string, options: object) => client.acquire(name, { ...more, ...options });
-  await cluster.advanceUntil(Promise.all(range(2100).map((each) => hold(`throttle/${each}`, { lease }))));
-  await cluster.advance(20);
-  await hold('billing', { maxHold: lease });
-  await cluster.advance(lease as '2s');
-  await cluster.advance('15s');
-  expect(await search('app/billing', true)).toEqual(['app/billing max-hold']);
-});
+] as const)(
+  'leases of %s with %j that expire on purpose hide no other loss',
+  { tags: 'thorough' },
+  async (lease, more) => {
+    const { cluster, connect, search } = await setUp();
+    const client = await connect({ sessionTtl: '5m' });
+    const hold = (name: string, options: object) => client.acquire(name, { ...more, ...options });
+    await cluster.advanceUntil(Promise.all(range(2100).map((each) => hold(`throttle/${each}`, { lease }))));
+    await cluster.advance(20);
+    await hold('billing', { maxHold: lease });
+    await cluster.advance(lease);
+    await cluster.advance('15s');
+    expect(await search('app/billing', true)).toEqual(['app/billing max-hold']);
+  },
+);
 
 test('an expired lease of over a minute is recorded during a flood of releases', { tags: 'thorough' }, async () => {
   const { cluster, connect, search } = await setUp();
