@@ -1,5 +1,6 @@
 /** Plays each generated history with and without the counts of `each`, and requires that nothing else differs. */
-import * as current from '@lockd/client';
+import type * as current from '@lockd/client';
+import { connectFor } from '@lockd/client/for-embed';
 import { Release, upgradesSince } from '@lockd/testkit';
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -7,9 +8,9 @@ import { id, ignore, range } from './each-fixture.ts';
 import { DAILY, MINUTELY, setUp } from './schedule-fixture.ts';
 
 // The test cluster supplies a client's network and clock. This lets it supply them to a released client too.
-vi.mock('@lockd/client', async (original) => {
-  const sdk = await original<typeof current>();
-  return { ...sdk, connect: vi.fn<typeof sdk.connect>(sdk.connect) };
+vi.mock('@lockd/client/for-embed', async (original) => {
+  const sdk = await original<{ connectFor: typeof connectFor }>();
+  return { ...sdk, connectFor: vi.fn<typeof connectFor>(sdk.connectFor) };
 });
 
 /** This name leaves the note no room for counts. */
@@ -41,8 +42,10 @@ async function play({ pattern, count, failing, events }: History, step: string, 
   }
 
   async function startInstance(isOld: boolean) {
-    if (isOld) vi.mocked(current.connect).mockImplementationOnce(old.connect);
+    if (isOld)
+      vi.mocked(connectFor).mockImplementationOnce((_, options) => old.connect(options as current.ConnectOptions));
     const locks = await connect({ sessionTtl: '4s' });
+    expect(locks.constructor === a.constructor, 'the client is of this build').toBe(!isOld);
     const job = schedule(locks, pattern, (tick) => {
       note(tick.scheduledAt);
       runner = instance;

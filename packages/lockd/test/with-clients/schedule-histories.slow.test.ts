@@ -1,6 +1,7 @@
 /** Generates histories of deploys and faults, and checks that no tick is lost in silence or runs twice. */
 // oxlint-disable vitest/no-standalone-expect -- The methods of `World` run only inside tests.
-import * as current from '@lockd/client';
+import type * as current from '@lockd/client';
+import { connectFor } from '@lockd/client/for-embed';
 import { HOLD_METADATA, notesOf } from '@lockd/client/protocol';
 import { firstUnlessFull, Release } from '@lockd/testkit';
 import fc from 'fast-check';
@@ -10,9 +11,9 @@ import { failTick } from '../../src/cli/commands/fail-tick.ts';
 import { never } from './schedule-fixture.ts';
 
 // The test cluster supplies a client's network and clock. This lets it supply them to a released client too.
-vi.mock('@lockd/client', async (original) => {
-  const sdk = await original<typeof current>();
-  return { ...sdk, connect: vi.fn<typeof sdk.connect>(sdk.connect) };
+vi.mock('@lockd/client/for-embed', async (original) => {
+  const sdk = await original<{ connectFor: typeof connectFor }>();
+  return { ...sdk, connectFor: vi.fn<typeof connectFor>(sdk.connectFor) };
 });
 const releases: Partial<Record<Version, Release>> = {};
 type Version = '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0' | 'current';
@@ -119,8 +120,10 @@ class World {
   }
 
   async start(version: Version): Promise<Instance> {
-    if (version !== 'current')
-      vi.mocked(current.connect).mockImplementationOnce((await releaseOf(version).client()).connect);
+    if (version !== 'current') {
+      const old = await releaseOf(version).client();
+      vi.mocked(connectFor).mockImplementationOnce((_, options) => old.connect(options as current.ConnectOptions));
+    }
     const { cluster } = this.#open;
     const client = await cluster.advanceUntil(
       cluster.connect({ sessionTtl: '4s', releaseTimeout: '1s', onReleaseError: () => {} }),

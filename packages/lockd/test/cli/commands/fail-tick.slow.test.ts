@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as current from '@lockd/client';
+import { connectFor } from '@lockd/client/for-embed';
 import { freePorts, LockdProcess, Release, until } from '@lockd/testkit';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { failTick } from '../../../src/cli/commands/fail-tick.ts';
@@ -9,9 +10,9 @@ import { runMain } from '../../support/run-main.ts';
 import { setUp, untilAborted } from '../../with-clients/schedule-fixture.ts';
 
 // The test cluster supplies a client's network and clock. This lets it supply them to a released client too.
-vi.mock('@lockd/client', async (original) => {
-  const sdk = await original<typeof current>();
-  return { ...sdk, connect: vi.fn<typeof sdk.connect>(sdk.connect) };
+vi.mock('@lockd/client/for-embed', async (original) => {
+  const sdk = await original<{ connectFor: typeof connectFor }>();
+  return { ...sdk, connectFor: vi.fn<typeof connectFor>(sdk.connectFor) };
 });
 
 describe.each(['0.4.0', '0.5.0'])('beside %s', { timeout: 120_000 }, (version) => {
@@ -21,7 +22,8 @@ describe.each(['0.4.0', '0.5.0'])('beside %s', { timeout: 120_000 }, (version) =
   test('a tick that its instances keep restarting is stuck, and after --fail-tick the due tick runs', async () => {
     const { cluster, a: operator, connect, schedule, starts, errors, jumpTo } = await setUp();
     const start = async (): Promise<current.LockClient> => {
-      vi.mocked(current.connect).mockImplementationOnce((await release.client()).connect);
+      const old = await release.client();
+      vi.mocked(connectFor).mockImplementationOnce((_, options) => old.connect(options as current.ConnectOptions));
       const client = await cluster.advanceUntil(connect());
       schedule(client, '0 * * * *', (tick) => tick.scheduledAt.getUTCHours() === 3 && untilAborted(tick));
       await cluster.advance('3s');
