@@ -96,6 +96,7 @@ async function fleetOf(context) {
     },
     startAll: (options, numbers = fleet.listed) => Promise.all(numbers.map((machine) => fleet.start(machine, options))),
     stop: (machine) => apps.get(machine).stop(0),
+    statusOf: (machine) => apps.get(machine).call('status'),
     /** Returns the folder to which the disks were moved. */
     async loseDisks() {
       await Promise.all(fleet.listed.map(fleet.stop));
@@ -115,14 +116,12 @@ async function fleetOf(context) {
     },
     async untilSafe() {
       const voters = async () => {
-        const { state, node } = await apps.get(fleet.listed[0]).call('status');
+        const { state, node } = await fleet.statusOf(fleet.listed[0]);
         const members = state === 'ready' ? node.members : [];
         return members.filter(({ role }) => role === 'voter').map(({ client }) => new URL(client).hostname);
       };
       const areReady = async () =>
-        (await Promise.all(fleet.listed.map((each) => apps.get(each).call('status')))).every(
-          ({ state }) => state === 'ready',
-        );
+        (await Promise.all(fleet.listed.map(fleet.statusOf))).every(({ state }) => state === 'ready');
       const wanted = addressesOf(fleet.listed).join();
       await until(
         'three voters',
@@ -445,6 +444,9 @@ describe('the data directories of autoInit', { tags: 'full', timeout: 3 * HANG_M
   test('after two returning directories, the printed command keeps the later cluster, and an unused log can be restored', async (context) => {
     const { fleet, other, later } = await twoClusters(context);
     await fleet.swapDisks(other, [1, 2]);
+    // An instance that still reaches the leader reports the later cluster, and not that of its directory.
+    const hasNoLeader = async () => /reaches no leader/.test((await fleet.statusOf(3)).reason);
+    await until('the loss of the leader', hasNoLeader, HANG_MS, 200);
     const [app] = await fleet.startAll(autoInit, [1, 2]);
     const { code, output } = await fleet.shell(1, await commandToKeep(later, app));
     expect({ code, output }).toMatchObject({ code: 0 });
