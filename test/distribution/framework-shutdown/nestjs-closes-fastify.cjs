@@ -23,7 +23,9 @@ async function main() {
   const lockd = LockdModule.forRootAsync({ useFactory: async () => observe(await cluster.embed()) });
   const root = moduleOf({ imports: [lockd, pool()], providers: [{ provide: 'hook', useValue: { onModuleDestroy } }] });
   const logger = { log() {}, warn: report, error: ({ message }) => report(message) };
-  const app = await NestFactory.create(root, adapter, { logger });
+  // While it creates the application, NestJS 10 warns of each module that takes over 10 ms to serialize.
+  const app = await NestFactory.create(root, adapter, { logger: { ...logger, warn() {} } });
+  app.useLogger(logger);
   fastify.addHook('onClose', async () => {
     report('plugin-closed');
     if (settings.isPluginFailing) throw new Error('plugin-error');
