@@ -38,15 +38,22 @@ test.skipIf(process.platform === 'win32')(
   },
 );
 
-test.skipIf(process.platform === 'win32')('a new GitHub release gets its files in the call that creates it', () => {
+/** Runs the step that creates the GitHub release of `tag`, and returns its calls of `gh`. */
+function releaseCalls(tag: string, { exists = false } = {}): string {
   const cwd = mkdtempSync(join(tmpdir(), 'lockd-publish-'));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
   writeFileSync(join(cwd, 'lockd.tgz'), '');
   const [step] = /(?<=run: \|\n) +source=[^]*?\n\n/.exec(workflow) ?? [];
-  const callsIf = (exists: boolean): string => {
-    const gh = `GITHUB_REF_NAME=v1; gh() { if [ "$2" = view ]; then ${exists}; else echo "$*"; fi; }`;
-    return execFileSync('bash', ['-ec', `${gh}\n${step}`], { cwd, encoding: 'utf8' });
-  };
-  expect(callsIf(false)).toMatch(/^release create v1 \.\/lockd\.tgz .*\n$/);
-  expect(callsIf(true)).toBe('release upload v1 --clobber ./lockd.tgz\n');
+  const gh = `GITHUB_REF_NAME=${tag}; gh() { if [ "$2" = view ]; then ${exists}; else echo "$*"; fi; }`;
+  return execFileSync('bash', ['-ec', `${gh}\n${step}`], { cwd, encoding: 'utf8' });
+}
+
+test.skipIf(process.platform === 'win32')('a new GitHub release gets its files in the call that creates it', () => {
+  expect(releaseCalls('v1')).toMatch(/^release create v1 \.\/lockd\.tgz .*\n$/);
+  expect(releaseCalls('v1', { exists: true })).toBe('release upload v1 --clobber ./lockd.tgz\n');
+});
+
+test.skipIf(process.platform === 'win32')('only a release candidate is marked as a prerelease on GitHub', () => {
+  expect(releaseCalls('v1.0.0-rc.1')).toContain(' --prerelease=true ');
+  expect(releaseCalls('v1.0.0')).toContain(' --prerelease=false ');
 });
