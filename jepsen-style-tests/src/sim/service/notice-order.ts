@@ -9,12 +9,12 @@ const STATES = ['waiting', 'granted', 'ended'] as const;
 type State = (typeof STATES)[number];
 
 interface SessionView {
-  /** The latest state that any message has named, by handle. A connection that the client has left can deliver late. */
+  /** The latest state that any message has named, by handle. A repeated response can name an earlier one. */
   readonly latest: Map<number, State>;
   /** The requests that have not ended, and that a message or an `ask` has named since the last attach. */
   readonly states: Map<number, 'waiting' | 'granted'>;
-  /** The connection of the last attach. */
-  connection?: object;
+  /** The last attach that was acknowledged. */
+  attachment?: { readonly connection: object; readonly epoch: number };
   /** For each unacknowledged renewal, by stamp: the committed index when it was sent. */
   readonly renewals: Map<number, { readonly index: number; readonly isAttached: boolean }>;
 }
@@ -50,34 +50,38 @@ export class NoticeOrder implements MessageObserver {
 
   received(message: ServerMessage, connection: object): void {
     switch (message[TYPE]) {
-      case 'waiting': {
-        // The client ignores a late response on a former connection, and awaits that to its resent acquire.
-        const session = message[REPLY.waiting.session];
-        if ((this.#viewOf(session).connection ?? connection) === connection)
-          this.#learn(session, message[REPLY.waiting.handle], 'waiting');
-        return;
-      }
-      case 'granted':
-        this.#learn(message[REPLY.granted.session], message[REPLY.granted.handle], message[TYPE]);
-        return;
-      case 'ended':
-        this.#learn(message[REPLY.ended.session], message[REPLY.ended.handle], 'ended');
-        return;
       case 'attached': {
         const view = this.#viewOf(message[REPLY.attached.session]);
-        view.connection = connection;
+        const epoch = message[REPLY.attached.epoch];
+        if (epoch < (view.attachment?.epoch ?? 0)) return;
+        view.attachment = { connection, epoch };
         view.states.clear();
         return;
       }
+      case 'waiting':
+      case 'granted':
+      case 'ended': {
+        const { session, handle } = REPLY[message[TYPE]];
+        if (this.#isCurrent(message[session], connection))
+          this.#learn(message[session], message[handle], message[TYPE]);
+        return;
+      }
       case 'requests':
+        if (!this.#isCurrent(message[REPLY.requests.session], connection)) return;
         for (const [handle, state] of message[REPLY.requests.states])
           this.#learn(message[REPLY.requests.session], handle, state);
         return;
       case 'renewed':
-        this.#check(message[REPLY.renewed.session], message[REPLY.renewed.stamp]);
+        if (this.#isCurrent(message[REPLY.renewed.session], connection))
+          this.#check(message[REPLY.renewed.session], message[REPLY.renewed.stamp]);
         return;
       default:
     }
+  }
+
+  /** After an attach, the client ignores what its former connections still deliver for the session. */
+  #isCurrent(session: number, connection: object): boolean {
+    return (this.#viewOf(session).attachment?.connection ?? connection) === connection;
   }
 
   #learn(session: number, handle: number, told: State): void {
