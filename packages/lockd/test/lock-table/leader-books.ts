@@ -35,8 +35,11 @@ export class LeaderBooks {
   }
 
   writer(): ScriptWriter {
+    const { table } = this;
     return new ScriptWriter({
-      level: this.table.level,
+      get level() {
+        return table.level;
+      },
       attachmentOf: (session) => this.table.attachmentOf(session),
       epochOf: (session) => this.table.epochOf(session),
       generationOf: (session, handle) => this.#leases.get(`${session}/${handle}`) ?? 0,
