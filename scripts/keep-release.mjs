@@ -5,7 +5,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { COMMITS } from '../tools/testkit/release.js';
 import { withBuiltRelease } from './lib/built-release.mjs';
-import { keepData } from './lib/keep-data.mjs';
+import { keepBackup, keepData } from './lib/keep-data.mjs';
+import { keepEmbedded } from './lib/keep-embedded.mjs';
 import { keepTypes } from './lib/keep-types.mjs';
 import { root } from './lib/root.mjs';
 
@@ -23,6 +24,9 @@ const data = join(root, 'packages/lockd/test/cluster/data', `${version}.tar.gz`)
 await withBuiltRelease(commit, async ({ checkout, installed }) => {
   keepTypes(installed, types);
   await keepData(checkout, data);
+  await keepBackup(checkout, join(root, 'packages/lockd/test/backup/data', `${version}.tar.gz`));
+  for (const mode of ['this-machine', 'member'])
+    await keepEmbedded(installed, mode, join(root, 'packages/lockd/test/embed/data', mode, `${version}.tar.gz`));
 });
 writeFileSync(commits, `${JSON.stringify({ ...COMMITS, [version]: git('rev-parse', commit) }, null, 2)}\n`);
 process.stdout.write(`${commits}\n${types}\n${data}\n`);
