@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { readSource } from '../../src/backup/recovery-source.ts';
 import { realClock } from '../../src/support/clock.ts';
-import { archivesIn, KeptState } from '../support/kept-state.ts';
+import { archivesIn, expectLocksInTable, expectRecords, locksOf, unpack } from '../support/kept-state.ts';
 import { withOnlyNode } from '../support/only-node.ts';
 import { runMain } from '../support/run-main.ts';
 
@@ -10,7 +10,7 @@ const KEPT = new URL('data/', import.meta.url);
 const HOUR_MS = 3_600_000;
 
 test.for(archivesIn(KEPT))('lockd recover restores all records and reservations of the backup %s', async (file) => {
-  const kept = new KeptState(new URL(file, KEPT));
+  const kept = unpack(new URL(file, KEPT));
   const [backup, dataDir] = [join(kept.folder, 'locks.backup'), join(kept.folder, 'n1')];
   const { header, index } = await readSource(backup);
   // A recovery refuses a clock that is behind the backup's. `--force` keeps it from dialing the backup's members.
@@ -20,21 +20,21 @@ test.for(archivesIn(KEPT))('lockd recover restores all records and reservations 
   clock.mockRestore();
 
   await withOnlyNode(dataDir, async (client) => {
-    await kept.expectRecords(client);
-    const reserved = [...kept.namesOf('keyed'), ...kept.namesOf('reserved')].sort();
+    await expectRecords(client, kept);
+    const reserved = [...locksOf(kept, 'keyed'), ...locksOf(kept, 'reserved')].map(({ name }) => name).sort();
     expect(await client.list()).toMatchObject(
       reserved.map((name) => ({ name, holderCount: 0, waiterCount: 0, reservationCount: 1 })),
     );
-    for (const name of kept.namesOf('plain')) expect((await client.acquire(name)).token).toBeGreaterThan(index);
+    for (const { name } of locksOf(kept, 'plain')) expect((await client.acquire(name)).token).toBeGreaterThan(index);
   });
 });
 
 test('the backups have the formats 1, 2 and 3, and all their locks can be read', async () => {
   const formats: number[] = [];
   for (const file of archivesIn(KEPT)) {
-    const kept = new KeptState(new URL(file, KEPT));
+    const kept = unpack(new URL(file, KEPT));
     const { table } = await readSource(join(kept.folder, 'locks.backup'));
-    kept.expectInTable(table);
+    expectLocksInTable(table, kept);
     formats.push(table.level);
   }
   expect(formats).toEqual(expect.arrayContaining([1, 2, 3]));

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { readSource } from '../../src/backup/recovery-source.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { askAdmin } from '../support/ask-admin.ts';
-import { archivesIn, KeptState } from '../support/kept-state.ts';
+import { archivesIn, expectLocks, expectLocksInTable, expectRecords, unpack } from '../support/kept-state.ts';
 import { withOnlyNode } from '../support/only-node.ts';
 
 /** The data directories of killed nodes. */
@@ -12,16 +12,16 @@ const KEPT = new URL('data/', import.meta.url);
 test.for(archivesIn(KEPT))(
   'the data directory %s opens with all its locks and records, also after lockd finish-upgrade and a restart',
   async (file) => {
-    const kept = new KeptState(new URL(file, KEPT));
+    const kept = unpack(new URL(file, KEPT));
     await withOnlyNode(join(kept.folder, 'n1'), async (client, node) => {
-      await kept.expectLocks(client);
-      await kept.expectRecords(client);
+      await expectLocks(client, kept);
+      await expectRecords(client, kept);
       expect(await askAdmin(node.clientUrl, 'finish-upgrade')).toMatchObject({ ok: true, level: LATEST_LEVEL });
     });
     await withOnlyNode(join(kept.folder, 'n1'), async (client, node) => {
       expect(node.status().level).toBe(LATEST_LEVEL);
-      await kept.expectLocks(client);
-      await kept.expectRecords(client);
+      await expectLocks(client, kept);
+      await expectRecords(client, kept);
     });
   },
 );
@@ -29,9 +29,9 @@ test.for(archivesIn(KEPT))(
 test('the data directories have the formats 1, 2 and 3, and a recovery reads all their locks', async () => {
   const formats: number[] = [];
   for (const file of archivesIn(KEPT)) {
-    const kept = new KeptState(new URL(file, KEPT));
+    const kept = unpack(new URL(file, KEPT));
     const { table } = await readSource(join(kept.folder, 'n1'));
-    kept.expectInTable(table);
+    expectLocksInTable(table, kept);
     formats.push(table.level);
   }
   expect(formats).toEqual(expect.arrayContaining([1, 2, 3]));

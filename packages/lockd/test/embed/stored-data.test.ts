@@ -3,7 +3,7 @@ import { freePorts, until } from '@lockd/testkit';
 import { describe, test } from 'vitest';
 import type { EmbedOptions } from '../../src/index.ts';
 import { builtPackage } from '../support/embedded.ts';
-import { archivesIn, KeptState } from '../support/kept-state.ts';
+import { archivesIn, expectLocks, expectRecords, unpack } from '../support/kept-state.ts';
 import { processWarnings } from './helpers.ts';
 
 /** The options with which `scripts/lib/keep-embedded-instance.mjs` has created each kind of data directory. */
@@ -22,15 +22,15 @@ describe.each(Object.entries(MODES))('the data directory of a killed application
 
   test.for(archivesIn(folder))('%s opens with all its locks and records, also after a restart', async (file) => {
     processWarnings();
-    const kept = new KeptState(new URL(file, folder));
+    const kept = unpack(new URL(file, folder));
     const { embed } = await builtPackage();
     const [port = 0] = await freePorts(1);
     for (let start = 0; start < 2; start++) {
       const locks = await embed({ ...optionsFor(port), port, dataDir: join(kept.folder, 'data') });
       try {
         await until('it is ready', async () => (await locks.cluster.status()).state === 'ready');
-        await kept.expectLocks(locks);
-        await kept.expectRecords(locks);
+        await expectLocks(locks, kept);
+        await expectRecords(locks, kept);
       } finally {
         await locks.close({ handover: 0 });
       }

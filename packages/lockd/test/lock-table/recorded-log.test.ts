@@ -10,7 +10,6 @@ import { recordedLogs, replay } from './recorded-logs.ts';
 import { LEVELS, tableAt } from './table-fixture.ts';
 
 const RULES = Object.keys(rulesAt(FIRST_LEVEL)) as (keyof LevelRules)[];
-const RECORD = 'run node scripts/keep-logs.mjs';
 
 /** Inverts a rule in every table, from when its level is set until the end of the test. */
 function invert(rule: keyof LevelRules): void {
@@ -27,7 +26,7 @@ describe.each(LEVELS)('a log of format %i', (level) => {
 
   test('is recorded for every case', () => {
     const missing = [...logCases(level).keys()].filter((name) => logOf(name) === undefined);
-    expect(missing, RECORD).toEqual([]);
+    expect(missing, 'run node scripts/keep-logs.mjs').toEqual([]);
   });
 
   test.for(logs)('gives the recorded responses and state hashes: $name', ({ steps, results }) => {
@@ -39,7 +38,7 @@ describe.each(LEVELS)('a log of format %i', (level) => {
 
   test.for(decided)('gives other results if the rule %s is inverted', (rule) => {
     const { steps = [], results } = logOf(rule) ?? {};
-    expect(results, `add a case for the rule to log-cases.ts, and ${RECORD}`).toBeDefined();
+    expect(results, 'add a case to log-cases.ts, and run node scripts/keep-logs.mjs').toBeDefined();
     invert(rule);
     expect(replay(tableAt(FIRST_LEVEL), steps)).not.toEqual(results);
   });

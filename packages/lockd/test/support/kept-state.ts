@@ -23,57 +23,59 @@ export function archivesIn(folder: URL): string[] {
   return files;
 }
 
-/** An archive, unpacked until the end of the test, and what its writer has reported of the state in it. */
-export class KeptState {
-  readonly folder: string = realpathSync(mkdtempSync(join(tmpdir(), 'lockd-kept-')));
+/** An unpacked archive, and what its writer has reported of the state in it. */
+export interface KeptState extends Records {
+  readonly folder: string;
   /** The locks, with the fields that the writer's listing had. */
   readonly names: readonly NameInfo[];
-  readonly #records: Records;
+}
 
-  constructor(archive: URL) {
-    onTestFinished(() => rmSync(this.folder, { recursive: true, force: true }));
-    execFileSync('tar', ['-xzf', fileURLToPath(archive), '-C', this.folder]);
-    const withoutChanging = (key: string, value: unknown): unknown => (CHANGING.has(key) ? undefined : value);
-    this.names = JSON.parse(readFileSync(join(this.folder, 'names.json'), 'utf8'), withoutChanging) as NameInfo[];
-    expect(this.names.length).toBeGreaterThan(50);
-    const records = join(this.folder, 'records.json');
-    // An archive without this file has a latch for each keyed lock, and no schedule.
-    this.#records = existsSync(records)
-      ? (JSON.parse(readFileSync(records, 'utf8')) as Records)
-      : { latches: this.namesOf('keyed').map((name) => name.replace(/keyed$/, 'latch')), schedules: [] };
-  }
+/** Unpacks an archive into a folder that lasts until the end of the test. */
+export function unpack(archive: URL): KeptState {
+  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'lockd-kept-')));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  execFileSync('tar', ['-xzf', fileURLToPath(archive), '-C', folder]);
+  const withoutChanging = (key: string, value: unknown): unknown => (CHANGING.has(key) ? undefined : value);
+  const names = JSON.parse(readFileSync(join(folder, 'names.json'), 'utf8'), withoutChanging) as NameInfo[];
+  expect(locksOf({ names }, 'plain')).not.toEqual([]);
+  const file = join(folder, 'records.json');
+  // An archive without this file has a latch for each keyed lock, and no schedule.
+  const records = existsSync(file)
+    ? (JSON.parse(readFileSync(file, 'utf8')) as Records)
+    : { latches: locksOf({ names }, 'keyed').map(({ name }) => name.replace(/keyed$/, 'latch')), schedules: [] };
+  return { folder, names, ...records };
+}
 
-  /** Returns the names of the locks of one kind, as `scripts/lib/keep-state.mjs` calls it. */
-  namesOf(kind: string): string[] {
-    return this.names.map(({ name }) => name).filter((name) => name.endsWith(`: ${kind}`));
-  }
+/** Returns the locks of one kind, as `scripts/lib/keep-state.mjs` names it. */
+export function locksOf({ names }: Pick<KeptState, 'names'>, kind: string): NameInfo[] {
+  return names.filter(({ name }) => name.endsWith(`: ${kind}`));
+}
 
-  /** Checks every holder and waiter, and that the keys of keyed locks still work. */
-  async expectLocks(client: LockClient): Promise<void> {
-    expect(await client.list()).toMatchObject(this.names);
-    for (const { name, holders } of this.names.filter((row) => this.namesOf('keyed').includes(row.name))) {
-      const extended = await client.keyed.extend(name, 'the key of this archive', '1h');
-      expect(extended.token).toBe(holders[0]?.token);
-    }
+/** Checks every holder and waiter, and that the keys of keyed locks still work. */
+export async function expectLocks(client: LockClient, kept: KeptState): Promise<void> {
+  expect(await client.list()).toMatchObject(kept.names);
+  for (const { name, holders } of locksOf(kept, 'keyed')) {
+    const extended = await client.keyed.extend(name, 'the key of this archive', '1h');
+    expect(extended.token).toBe(holders[0]?.token);
   }
+}
 
-  /** Checks every holder and waiter in a table that no node runs. */
-  expectInTable(table: LockTable): void {
-    const steps = table.list('', this.names.length + 1, undefined);
-    let step = steps.next();
-    while (step.done !== true) step = steps.next();
-    expect(step.value).toMatchObject(this.names);
-  }
+/** Checks every holder and waiter in a table that no node runs. */
+export function expectLocksInTable(table: LockTable, { names }: KeptState): void {
+  const steps = table.list('', names.length + 1, undefined);
+  let step = steps.next();
+  while (step.done !== true) step = steps.next();
+  expect(step.value).toMatchObject(names);
+}
 
-  /** Checks the records of jobs, latches and schedules. */
-  async expectRecords(client: LockClient): Promise<void> {
-    for (const name of this.namesOf('plain'))
-      expect(await client.once(name.replace(/plain$/, 'once'), { key: 'first' }, () => {})).toEqual({ ran: false });
-    for (const name of this.#records.latches)
-      expect(await client.latch(name, { count: 2 }).countDown('second'), 'keys still missing').toBe(0);
-    if (this.#records.schedules.length === 0) return;
-    expect(await client.listSchedules()).toMatchObject(
-      this.#records.schedules.map(({ name, pattern, lastSuccess }) => ({ name, pattern, lastSuccess })),
-    );
-  }
+/** Checks the records of jobs, latches and schedules. */
+export async function expectRecords(client: LockClient, kept: KeptState): Promise<void> {
+  for (const { name } of locksOf(kept, 'plain'))
+    expect(await client.once(name.replace(/plain$/, 'once'), { key: 'first' }, () => {})).toEqual({ ran: false });
+  for (const name of kept.latches)
+    expect(await client.latch(name, { count: 2 }).countDown('second'), 'keys still missing').toBe(0);
+  if (kept.schedules.length === 0) return;
+  expect(await client.listSchedules()).toMatchObject(
+    kept.schedules.map(({ name, pattern, lastSuccess }) => ({ name, pattern, lastSuccess })),
+  );
 }
