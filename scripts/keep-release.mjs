@@ -1,9 +1,8 @@
-// `node scripts/keep-release.mjs COMMIT`: adds a released version to the compatibility tests. It records the commit,
+// `node scripts/keep-release.mjs COMMIT`: makes a commit the last release of the tests. It records the commit,
 // from which tests build the code, and archives the declarations and a data directory.
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { COMMITS } from '../tools/testkit/release.js';
 import { withBuiltRelease } from './lib/built-release.mjs';
 import { keepBackup, keepData } from './lib/keep-data.mjs';
 import { keepEmbedded } from './lib/keep-embedded.mjs';
@@ -19,7 +18,7 @@ if (commit === undefined || !/^[0-9a-f]{7,40}$/.test(commit)) {
 const git = (...args) => execFileSync('git', args, { cwd: root, encoding: 'utf8' }).trim();
 const { version } = JSON.parse(git('show', `${commit}:package.json`));
 const commits = join(root, 'jepsen-style-tests/releases/commits.json');
-const types = join(root, 'jepsen-style-tests/releases/types', `${version}.tar.gz`);
+const types = join(root, 'jepsen-style-tests/releases/types.tar.gz');
 const data = join(root, 'packages/lockd/test/cluster/data', `${version}.tar.gz`);
 await withBuiltRelease(commit, async ({ checkout, installed }) => {
   keepTypes(installed, types);
@@ -28,5 +27,5 @@ await withBuiltRelease(commit, async ({ checkout, installed }) => {
   for (const mode of ['this-machine', 'member'])
     await keepEmbedded(installed, mode, join(root, 'packages/lockd/test/embed/data', mode, `${version}.tar.gz`));
 });
-writeFileSync(commits, `${JSON.stringify({ ...COMMITS, [version]: git('rev-parse', commit) }, null, 2)}\n`);
+writeFileSync(commits, `${JSON.stringify({ [version]: git('rev-parse', commit) }, null, 2)}\n`);
 process.stdout.write(`${commits}\n${types}\n${data}\n`);

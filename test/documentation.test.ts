@@ -105,7 +105,7 @@ test('the install commands in the manual use the current version', () => {
 });
 
 test.each(['README.md', 'docs/reference/costs.md'])(
-  'each figure in %s is one of the result that it links to, rounded to two digits, and the page gives that version',
+  'each figure in %s is one of the result that it links to, rounded to two digits, and is from the commit that the page names',
   (page) => {
     const costs = /^## What it costs$(.*?)^## /ms.exec(textOf(page))?.[1] ?? textOf(page);
     const figures = [...costs.matchAll(/\[([\d,.]+)( ms| MiB)?\]\([./]*(bench\/results\/[\w.-]+)/g)];
@@ -114,7 +114,8 @@ test.each(['README.md', 'docs/reference/costs.md'])(
       const measured = found(textOf(path), /\| +([\d,.]+)(?= \|)/g).map((text) => Number(text.replaceAll(',', '')));
       const rounded = measured.map((value) => value.toLocaleString('en-US', { maximumSignificantDigits: 2 }));
       expect(rounded, `the figure of ${link}`).toContain(figure);
-      expect(costs, `the version of ${link}`).toContain(found(textOf(path), /· lockd (\S+) ·/g)[0]);
+      const [named = ''] = found(costs, /commit `(\w+)`/g);
+      expect(textOf(path), `the commit of ${link}`).toContain(`· commit ${named}`);
     }
   },
 );

@@ -33,9 +33,9 @@ function withoutCode(text: string): string {
   return text.replaceAll(/^```[^]*?^```/gm, '');
 }
 
-/** The anchors of a page's headings, as they appear after `#` in a link. `<a id>` keeps that of a former heading. */
+/** The anchors of a page's headings, as they appear after `#` in a link. */
 function headingsOf(text: string): Set<string> {
-  const headings = withoutCode(text).match(/(?<=^#+ ).*|(?<=^<a id=")[^"]+/gm) ?? [];
+  const headings = withoutCode(text).match(/(?<=^#+ ).*/gm) ?? [];
   return new Set(
     headings.map((heading) =>
       heading
@@ -92,7 +92,7 @@ describe('links between pages', () => {
         'README.md',
         '# A `b`, c\n[a](docs/a.md) [b](docs/b.md#two) [c](#a-b-c) [d](docs) [e](https://example.org) [f](#gone)',
       ],
-      ['docs/b.md', '<a id="old"></a>\n\n## One\n```\n[x](y)\n```\n[r](../README.md) [o](#old)'],
+      ['docs/b.md', '## Old\n\n## One\n```\n[x](y)\n```\n[r](../README.md) [o](#old)'],
     ]);
     expect(deadLinks(texts)).toEqual(['README.md: docs/a.md', 'README.md: docs/b.md#two', 'README.md: #gone']);
   });

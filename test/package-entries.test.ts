@@ -1,7 +1,6 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { parseSync } from 'oxc-parser';
 import { expect, test } from 'vitest';
 import { aliasOf, entriesOf, exportsOf, publicPackages } from '../scripts/package/contents.mjs';
 
@@ -38,7 +37,7 @@ const published = publicPackages.flatMap((description) =>
   Object.entries(entriesOf(description)).map(([entry, source]) => {
     const owner = aliasOf(description);
     const name = entry === 'index' ? owner : `${owner}/${entry}`;
-    const label = new RegExp(`^\\| (Stable|Stable and closed|Internal) \\|[^|]*\`${name}\``, 'm').exec(stability)?.[1];
+    const label = new RegExp(`^\\| (Stable|Internal) \\|[^|]*\`${name}\``, 'm').exec(stability)?.[1];
     return { owner, name, source, label };
   }),
 );
@@ -48,24 +47,6 @@ test('the stability page labels every published entry point, and the internal on
   const marked = published.filter(({ source }) => textOf(source).split('*/')[0]?.includes('@internal'));
   expect(marked).toEqual(published.filter(({ label }) => label === 'Internal'));
 });
-
-/** The names of a module's exported values and types, and `*` if it exports all of another. */
-function exportsIn(path: string, text: string): Set<string> {
-  const exported = parseSync(path, text).module.staticExports.flatMap((statement) => statement.entries);
-  return new Set(exported.map(({ exportName }) => exportName.name ?? '*'));
-}
-
-// A published export can never be removed. Shared code belongs in `@lockd/client/internal` or `lockd/simulator`.
-test.each(published.filter(({ label }) => label !== 'Stable'))(
-  '$name exports the same values and types as in 0.7.0',
-  ({ owner, source }) => {
-    const file = source.replace(/^packages\/(\w+)\/src(.*)\.ts$/, `node_modules/${owner}/dist/types/$1$2.d.ts`);
-    const archive = pathOf('jepsen-style-tests/releases/types/0.7.0.tar.gz');
-    const released = exportsIn(file, execFileSync('tar', ['-xzOf', archive, file], { encoding: 'utf8' }));
-    expect(released).not.toContain('*');
-    expect(exportsIn(source, textOf(source))).toEqual(released);
-  },
-);
 
 test("the root's manifest, which an install from git uses, has the entry points of the archive", () => {
   expect(JSON.parse(textOf('package.json')).exports).toEqual(exportsOf(publicPackages[0]));

@@ -13,6 +13,7 @@ export declare function send(message: { type: 'a' | 'b' } | { type: 'c'; id: num
 /** A text of the released declarations, its replacement, and the breaks. */
 const CHANGES: [string, string, ...string[]][] = [
   ['name: string', 'name: string | number; more?: 1'],
+  ['extend(', 'extend(until: Date): void; extend('],
   ['token: number', 'token: number; more: 1'],
   ['at: number', 'at: number; more: 1'],
   ["'lost'", "'lost' | 'stolen'"],
@@ -30,19 +31,7 @@ const CHANGES: [string, string, ...string[]][] = [
   ['send', 'post', 'send: is no longer exported by example'],
 ];
 
-/** Changes that keep every call compiling, but not test doubles or code that reads options. */
-const WIDENINGS: typeof CHANGES = [
-  ['name: string', 'name: string; more?: 1'],
-  ['ms: number', 'ms: number, why?: string'],
-  ["'a' | 'b'", "'a' | 'b' | 'd'"],
-  ['name: string', 'name: string | number', 'Options.name: may now be number'],
-  ['name: string', 'name: unknown', 'Options.name: may now be unknown'],
-  ["'sync'", "'sync' | 'async'", 'Options.mode: may now be "async"'],
-  ['ms: number', 'ms: number | string', 'Lock.extend(ms): may now be string'],
-  ['extend(', 'extend(until: Date): void; extend(', 'Lock.extend: has a new overload'],
-];
-
-function breaksOf(changes: typeof CHANGES, isExact: boolean): string[][] {
+function breaksOf(changes: typeof CHANGES): string[][] {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-types-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const before = join(folder, 'released.d.ts');
@@ -52,13 +41,9 @@ function breaksOf(changes: typeof CHANGES, isExact: boolean): string[][] {
     writeFileSync(after, RELEASED.replace(text, replacement));
     return [{ name: 'example', before, after }];
   });
-  return findBreaks(releases, { lib: ['lib.es5.d.ts'], isExact: () => isExact });
+  return findBreaks(releases, { lib: ['lib.es5.d.ts'] });
 }
 
 test('the comparison of declarations allows additions, and reports narrower inputs and weaker outputs', () => {
-  expect(breaksOf(CHANGES, false)).toEqual(CHANGES.map((change) => change.slice(2)));
-});
-
-test('the exact comparison also reports new overloads and wider inputs', () => {
-  expect(breaksOf(WIDENINGS, true)).toEqual(WIDENINGS.map((change) => change.slice(2)));
+  expect(breaksOf(CHANGES)).toEqual(CHANGES.map((change) => change.slice(2)));
 });

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { freePorts as examplePorts } from '../examples/support/ports.js';
-import { claimPorts, neighbouringPorts, oldestAndNewest, reservePorts } from '../tools/testkit/index.js';
+import { claimPorts, neighbouringPorts, reservePorts } from '../tools/testkit/index.js';
 
 // The examples have their own port finder, so it is tested too. It must reserve ports in the same way as the test kit,
 // or examples and tests could pick the same port.
@@ -30,12 +30,4 @@ test('claimPorts() refuses to reserve a port on which a server listens', async (
   const isClaimed = await claimPorts([port]);
   await once(server.close(), 'close');
   expect(isClaimed).toBe(false);
-});
-
-test('versions are ordered by their numbers, with a prerelease before its release', () => {
-  const versions = ['0.10.0', '0.10.0-rc.1', '0.2.0', '0.9.0'];
-  vi.stubEnv('FULL_TESTS', '1');
-  expect(oldestAndNewest(versions)).toEqual(['0.2.0', '0.9.0', '0.10.0-rc.1', '0.10.0']);
-  vi.stubEnv('FULL_TESTS', undefined);
-  expect(oldestAndNewest(versions)).toEqual(['0.2.0', '0.10.0']);
 });

@@ -1,9 +1,8 @@
 import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import commits from '../jepsen-style-tests/releases/commits.json' with { type: 'json' };
 import manifest from '../package.json' with { type: 'json' };
 import { isVersion, withVersion } from '../scripts/lib/version.mjs';
-import { byVersion } from '../tools/testkit/index.js';
+import { LAST_RELEASE } from '../tools/testkit/index.js';
 import { readRepository } from './architecture/repository.ts';
 
 const repository = readRepository();
@@ -29,8 +28,8 @@ test('a new version reaches the packages, the CLI, the SDK, the image tags and t
 });
 
 test('a new version leaves statements about releases alone', () => {
-  expect(withVersion('docs/a.md', './lockd-0.5.0.tgz needs lockd 0.5.0', '1.0.0')).toBe(
-    './lockd-1.0.0.tgz needs lockd 0.5.0',
+  expect(withVersion('docs/a.md', './lockd-1.5.0.tgz needs lockd 1.5.0', '2.0.0')).toBe(
+    './lockd-2.0.0.tgz needs lockd 1.5.0',
   );
 });
 
@@ -50,32 +49,8 @@ test.each(['1.0', '01.0.0', '1.0.0-', '1.0.0-rc..1', '1.0.0-rc.01', '1.0.0rc1', 
   (text) => expect(isVersion(text)).toBe(false),
 );
 
-/** The changelog lists the releases, because a download has no git history. A release candidate is one of them. */
-function releasesBefore(version: string, changelog: string): string[] {
-  const releases = changelog.match(/(?<=^## \[).+(?=\])/gm) ?? [];
-  return releases.filter((release) => isVersion(release) && byVersion(release, version) < 0);
-}
-
-test('every earlier release is kept for the tests of upgrades, types and data', () => {
-  const changelog = ['CHANGELOG.md', 'CHANGELOG-EARLIER.md'].map((page) => repository.get(page)).join('\n');
-  const releases = releasesBefore(manifest.version, changelog);
-  const isKept = (release: string): boolean => {
-    const isIn = (folder: string): boolean => existsSync(new URL(`../${folder}/${release}.tar.gz`, import.meta.url));
-    const hasCode = release in commits || isIn('jepsen-style-tests/releases');
-    return hasCode && isIn('jepsen-style-tests/releases/types') && isIn('packages/lockd/test/cluster/data');
-  };
-  expect(releases).toContain('0.1.0');
-  const missing = releases.filter((release) => !isKept(release));
-  expect(missing, 'run node scripts/keep-release.mjs COMMIT for each of these releases').toEqual([]);
-});
-
-test.each([
-  ['0.10.0', ['0.9.0']],
-  ['1.0.0-rc.1', ['0.10.0', '0.9.0']],
-  ['1.0.0-rc.2', ['1.0.0-rc.1', '0.10.0', '0.9.0']],
-  ['1.0.0', ['1.0.0-rc.1', '0.10.0', '0.9.0']],
-  ['1.0.1-0', ['1.0.0', '1.0.0-rc.1', '0.10.0', '0.9.0']],
-])('version %s must keep %j', (version, expected) => {
-  const headings = ['Unreleased', '1.0.0', '1.0.0-rc.1', '0.10.0', '0.9.0'].map((name) => `## [${name}]\n`);
-  expect(releasesBefore(version, headings.join(''))).toEqual(expected);
+test('the release from which the changelog upgrades is the one that the tests keep', () => {
+  const [, from] = /upgrade\S* from (\S+?)[.,]?\s/.exec(repository.get('CHANGELOG.md') ?? '') ?? [];
+  expect(from, 'run node scripts/keep-release.mjs COMMIT for that release').toBe(LAST_RELEASE.version);
+  expect(existsSync(new URL(`../packages/lockd/test/cluster/data/${from}.tar.gz`, import.meta.url))).toBe(true);
 });

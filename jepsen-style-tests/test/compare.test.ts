@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { ACCEPTED, reasonToAccept } from '../src/compare/accepted.ts';
 import type { Outcome } from '../src/compare/outcome.ts';
 import { REGRESSIONS } from '../src/compare/planted.ts';
 import { ROWS } from '../src/compare/rows.ts';
@@ -57,20 +56,9 @@ describe('the comparison of two versions', () => {
     ]);
   });
 
-  test('accepts a row only against the listed release, and in the listed measures', () => {
-    const row = 'busy leader, follower crashes, 5';
-    expect(reasonToAccept('0.8.0', row, ['pauseMs'])).toBeDefined();
-    expect(reasonToAccept('0.8.0', row, ['locks', 'pauseMs'])).toBeUndefined();
-    expect(reasonToAccept('0.9.0', row, ['pauseMs'])).toBeUndefined();
-  });
-
   test.for(REGRESSIONS)('can still plant $name, and has its row', ({ edit, row }) => {
     const source = readFileSync(new URL(`../../packages/${edit.module}.ts`, import.meta.url), 'utf8');
     expect(applyEdits(source, [edit])).not.toBe(source);
     expect(ROWS.has(row)).toBe(true);
-  });
-
-  test('accepts only rows that exist', () => {
-    expect(ACCEPTED.flatMap(({ rows }) => rows).filter((row) => !ROWS.has(row))).toEqual([]);
   });
 });

@@ -5,7 +5,7 @@ const VERSION = String.raw`${NUMBER}\.${NUMBER}\.${NUMBER}(?:-${PART}(?:\.${PART
 
 /**
  * The files that repeat the current version, each with the text before it. The sources repeat it because a bundle
- * cannot read package.json. Any other number, as in "absent before 0.5.0", names a release and must stay.
+ * cannot read package.json. Any other number, as in "upgrade from 1.2.0", names a release and must stay.
  */
 const PLACES = [
   [/^(?!examples\/frameworks\/)(?:.*\/)?package\.json$/, '^  "version": "'],

@@ -205,8 +205,8 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')(
       return () => server.stop();
     });
 
-    test('in CommonJS, beside nock and fake timers, and as a guest of 0.7.0', async ({ onTestFinished }) => {
-      const release = new Release('0.7.0');
+    test('in CommonJS, beside nock and fake timers, and as a guest of the last release', async ({ onTestFinished }) => {
+      const release = new Release();
       onTestFinished(() => release.remove());
       const source = `
       require('nock-14').disableNetConnect();

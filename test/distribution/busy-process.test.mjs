@@ -150,17 +150,21 @@ describe.concurrent('busy thread pools', () => {
     await expectNoLoss(apps);
   });
 
-  test('beside an instance of 0.7.0, the others keep their locks, and all recover', FULL, async (context) => {
-    const release = new Release('0.7.0');
-    context.onTestFinished(() => release.remove());
-    const apps = await threeVoters(context, {}, release.urlOf('lockd/dist/esm/index.js'));
-    // If the old instance leads, this makes it step down.
-    await apps[2]('fill', 4000);
-    await afterGrants(apps);
-    await inAll(apps, 'fill', 30_000);
-    await afterGrants(apps);
-    await expectNoLoss(apps.slice(0, 2));
-  });
+  test(
+    'beside an instance of the last release, the others keep their locks, and all recover',
+    FULL,
+    async (context) => {
+      const release = new Release();
+      context.onTestFinished(() => release.remove());
+      const apps = await threeVoters(context, {}, release.urlOf('lockd/dist/esm/index.js'));
+      // If the old instance leads, this makes it step down.
+      await apps[2]('fill', 4000);
+      await afterGrants(apps);
+      await inAll(apps, 'fill', 30_000);
+      await afterGrants(apps);
+      await expectNoLoss(apps.slice(0, 2));
+    },
+  );
 
   test('five voters lose no lock while their pools are behind, and then full', FULL, async (context) => {
     const port = await reservePorts(10);

@@ -100,8 +100,7 @@ function useProject(framework, isNewest, libraries) {
       return execute(binary(project.folder, 'tsc'), args, project.folder);
     },
     async start(settings) {
-      const file = settings.isByHand ? `${framework}-by-hand.cjs` : `${framework}.cjs`;
-      const app = new Application(project, [file], { ...settings, port: await reservePorts(3) });
+      const app = new Application(project, [`${framework}.cjs`], { ...settings, port: await reservePorts(3) });
       await app.untilBatchRuns();
       return app;
     },
@@ -129,17 +128,6 @@ function testTypes(project, entryPoint = project.framework) {
   test('the declarations compile without skipLibCheck', FULL, async () => {
     const source = `export * from 'lockd/${entryPoint}';`;
     expect(await project.compile({ 'entry.mts': source, 'entry.cts': source }, '--skipLibCheck', 'false')).toBe('');
-  });
-}
-
-function testShutdownByHand(project) {
-  test('the shutdown of the guide of 0.12.0 still finishes a request and the running items', async () => {
-    const app = await project.start({ isByHand: true });
-    const response = app.post('late');
-    await app.terminateAfter('late');
-    expect(await text(await response)).toBe('ok');
-    app.agent.destroy();
-    await expectOrderlyEnd(app);
   });
 }
 
@@ -271,7 +259,6 @@ describe.each(firstUnlessFull([5, 4]))('Fastify %i', (major) => {
     ...plugins.map((name) => `@fastify/${name}`),
   ]);
   testTypes(project);
-  testShutdownByHand(project);
   testRequestDrain((settings) => project.start(settings));
 
   test("the guide's application loses nothing in a deploy, with every kind of work at once", async () => {
@@ -334,8 +321,6 @@ describe.each(firstUnlessFull([12, 11, 10]))('NestJS %i', (major) => {
   ];
   const project = useProject('nestjs', major === 12, [...parts, ...apollo, 'socket.io-client@4']);
   testTypes(project);
-  // That guide was for NestJS 12.
-  if (major === 12) testShutdownByHand(project);
 
   describe.each(['express', 'fastify'])('on %s', (adapter) => {
     const start = (settings) => project.start({ adapter, ...settings });

@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bundle } from '../../scripts/package/bundle.mjs';
 import { publicPackages } from '../../scripts/package/contents.mjs';
-import { Release, reservePorts, Subprocess, upgradesSince } from '../../tools/testkit/index.js';
+import { Release, reservePorts, Subprocess } from '../../tools/testkit/index.js';
 import { archive } from './archive.ts';
 
 const THIS = 'this build';
 const TWIN = 'another build of this version';
-const RELEASES = upgradesSince('0.5.0');
+const LAST = 'the last release';
 const FORMATS = ['ESM', 'CommonJS'];
 const RESTART = /were replaced or deleted while it was running: restart this process/;
 
@@ -25,11 +25,9 @@ beforeAll(async () => {
   execFileSync('tar', ['-xzf', archive, '-C', join(work, 'unpacked'), '--strip-components=1']);
   for (const build of [THIS, TWIN]) copyPackage(join(work, 'unpacked'), join(work, build));
   await bundle(publicPackages[0], join(work, TWIN), 'twin');
-  for (const version of RELEASES) {
-    const release = new Release(version);
-    copyPackage(join(release.bin, '../..'), join(work, version));
-    release.remove();
-  }
+  const release = new Release();
+  copyPackage(join(release.bin, '../..'), join(work, LAST));
+  release.remove();
 });
 afterAll(() => rmSync(work, { recursive: true, force: true }));
 
@@ -108,10 +106,8 @@ async function expectLocksKept(guests, other) {
 
 describe.concurrent.for(['this-machine', 'a list'])('with %s as peers', (peers) => {
   test.for([
-    ...RELEASES.flatMap((release) => [
-      [release, THIS, 'npm'],
-      [THIS, release, 'npm'],
-    ]),
+    [LAST, THIS, 'npm'],
+    [THIS, LAST, 'npm'],
     [THIS, TWIN, 'npm'],
     [THIS, TWIN, 'pnpm'],
   ])('processes keep their locks if %s is replaced by %s, in the layout of %s', async ([from, to, layout], context) => {

@@ -13,7 +13,7 @@ import { execute } from '../../scripts/installs/execute.mjs';
 import { binary, write } from '../../scripts/installs/programs.mjs';
 import { firstUnlessFull, HANG_MS, jsonLines, reservePorts, Subprocess } from '../../tools/testkit/index.js';
 import { installable } from './archive.ts';
-import { copiedProgram, guideProgram, NEXT_EXAMPLE, nextProgram } from './restarts/programs.mjs';
+import { guideProgram, NEXT_EXAMPLE, nextProgram } from './restarts/programs.mjs';
 
 const FIXTURES = join(import.meta.dirname, 'restarts');
 const CALLERS = 12;
@@ -106,10 +106,6 @@ describe('with the handler of the guide', () => {
       expect(events(format)).toHaveLength(3);
     },
   );
-
-  test.each(['first', 'handover', 'Next.js'])('the %s handler of 0.15.0 still loses nothing', async (name) => {
-    await expectRestartsToLoseNothing({ args: [add(copiedProgram(name))], cwd: project, count: 1 });
-  });
 
   test.each(['HTTP/1', 'HTTP/2', 'all', 'all, with a server for each connection'])(
     'closed connections leave nothing on the heap: %s',

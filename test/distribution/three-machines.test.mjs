@@ -375,9 +375,9 @@ describe('the data directories of autoInit', { tags: 'full', timeout: 3 * HANG_M
     await expectOnly(await startWith((port) => join(fleet.diskOf(1), `${port}`)), calm);
   });
 
-  test('a founding beside 0.9.0, a rollback and an upgrade keep the records, without a false warning', async (context) => {
+  test('a founding beside the last release, a rollback and an upgrade keep the records, without a false warning', async (context) => {
     const fleet = await fleetOf(context);
-    const release = new Release('0.9.0');
+    const release = new Release();
     context.onTestFinished(() => release.remove());
     const old = { ...autoInit, library: release.urlOf('lockd/dist/esm/index.js') };
     let lastToken = 0;

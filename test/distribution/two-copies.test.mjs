@@ -7,11 +7,12 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { execute } from '../../scripts/installs/execute.mjs';
-import { NEWEST_RELEASE, Release, reservePorts } from '../../tools/testkit/index.js';
+import { Release, reservePorts } from '../../tools/testkit/index.js';
 import { archive } from './archive.ts';
 
 const APP = fileURLToPath(new URL('two-copies-app.mjs', import.meta.url));
 const THIS = 'this build';
+const LAST = 'the last release';
 
 let work;
 const urls = {};
@@ -19,9 +20,9 @@ const urls = {};
 beforeAll(() => {
   work = mkdtempSync(join(tmpdir(), 'lockd-two-copies-'));
   execFileSync('tar', ['-xzf', archive, '-C', work]);
-  const release = new Release(NEWEST_RELEASE);
+  const release = new Release();
   urls[THIS] = pathToFileURL(join(work, 'package/dist/esm/index.js')).href;
-  urls[NEWEST_RELEASE] = release.urlOf('lockd/dist/esm/index.js');
+  urls[LAST] = release.urlOf('lockd/dist/esm/index.js');
   return () => {
     release.remove();
     rmSync(work, { recursive: true, force: true });
@@ -30,8 +31,8 @@ beforeAll(() => {
 
 describe.each(['this-machine', '127.0.0.1'])('with %s as peers', (peers) => {
   test.each([
-    [THIS, NEWEST_RELEASE],
-    [NEWEST_RELEASE, THIS],
+    [THIS, LAST],
+    [LAST, THIS],
   ])('an instance of %s also serves a client of %s', async (first, second) => {
     const options = {
       peers,

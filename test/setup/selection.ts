@@ -4,7 +4,6 @@
 export const thorough = [
   'bench/test/{pipeline,scratch}.test.ts',
   'jepsen-style-tests/test/{check-command,leftovers,linearizability-differential,namespaces}.test.ts',
-  'jepsen-style-tests/test/acceptance/access-file.test.ts',
   'jepsen-style-tests/test/sim/{programs,raft,service}.test.ts',
   'packages/client/test/api/web-locks.test.ts',
   'packages/client/test/session/older-copy.test.ts',
@@ -57,7 +56,7 @@ export const full = [
   'test/distribution/second-signal.test.mjs',
   'test/distribution/web-service.test.mjs',
 
-  // Repeats with older releases, at a larger size, in a browser, or with real processes instead of simulated ones.
+  // Repeats with the last release, at a larger size, in a browser, or with real processes instead of simulated ones.
   'bench/test/limits.slow.test.ts',
   'examples/inventory/test/story.test.ts',
   'examples/nightly-job/test/story.test.ts',

@@ -12,11 +12,9 @@ const ANYTHING = TypeFlags.Any | TypeFlags.Unknown;
 /**
  * Returns the breaks of each release, one line for each. A release lists its modules as `{ name, before, after }`, with
  * the paths of two declaration files. `handles` names types whose objects only the library creates: their constructors
- * are not compared, and, like all class instances, they are compared only as outputs. `internals` are not compared.
- * For the releases that `isExact` selects, a new overload and a wider input are breaks too: a test double has to
- * implement them, and a program that reads options has to handle them.
+ * are not compared, and, like all class instances, they are compared only as outputs.
  */
-export function findBreaks(releases, { handles = [], internals = [], isExact = () => false, ...compilerOptions } = {}) {
+export function findBreaks(releases, { handles = [], ...compilerOptions } = {}) {
   const program = ts.createProgram(
     releases.flat().flatMap(({ before, after }) => [before, after]),
     {
@@ -28,7 +26,7 @@ export function findBreaks(releases, { handles = [], internals = [], isExact = (
     },
   );
   return releases.map((modules) => {
-    const comparison = new Comparison(program, handles, internals, isExact(modules));
+    const comparison = new Comparison(program, handles);
     const compare = (meaning) => modules.flatMap((module) => comparison.modules(module, meaning));
     return [...new Set([...compare(SymbolFlags.Value), ...compare(SymbolFlags.Type)])];
   });
@@ -48,17 +46,13 @@ class Comparison {
   #program;
   #checker;
   #handles;
-  #internals;
-  #isExact;
   #results = new Map();
   #reached = new Set();
 
-  constructor(program, handles, internals, isExact) {
-    this.#isExact = isExact;
+  constructor(program, handles) {
     this.#program = program;
     this.#checker = program.getTypeChecker();
     this.#handles = handles;
-    this.#internals = internals;
   }
 
   /** Compares the exported values, or else the exported types that no value uses, as outputs. */
@@ -99,8 +93,6 @@ class Comparison {
 
   #types(before, after, at, isInput) {
     this.#reached.add(before);
-    if (this.#isExact && isInput && after.flags & TypeFlags.Unknown && !(before.flags & ANYTHING))
-      return [`${at}: may now be unknown`];
     if (before === after || (isInput ? after : before).flags & (ANYTHING | TypeFlags.Void)) return [];
     const [olds, currents] = [before, after].map((type) => variantsOf(type).map(unbranded));
     const changed = (what, type) => [`${at}: ${what} ${this.#checker.typeToString(type)}`];
@@ -127,12 +119,8 @@ class Comparison {
       // A comparison with a literal that is gone does not compile.
       return old.isLiteral() && olds.length > 1 ? changed('can no longer be', old) : [];
     });
-    if (isInput && !this.#isExact) return breaks;
-    // Codes and messages may grow, but not the values of an option.
-    const isOption = isInput && /Options\.\w+$/.test(at);
-    const isKnown = (current) =>
-      isOption ? olds.some((old) => this.#fits(current, old)) : this.#isExpected(current, olds);
-    const added = currents.filter((current) => !kept.has(current) && !isKnown(current));
+    if (isInput) return breaks;
+    const added = currents.filter((current) => !kept.has(current) && !this.#isExpected(current, olds));
     return [...breaks, ...added.flatMap((current) => changed('may now be', current))];
   }
 
@@ -184,7 +172,6 @@ class Comparison {
   }
 
   #objects(before, after, at, isInput) {
-    if (this.#internals.includes(nameOf(before))) return [];
     const checker = this.#checker;
     const isList = [before, after].every((type) => checker.isArrayType(type));
     if (checker.isTupleType(before) && checker.isTupleType(after)) return this.#tuples(before, after, at, isInput);
@@ -239,7 +226,6 @@ class Comparison {
     return [ts.SignatureKind.Call, ts.SignatureKind.Construct].flatMap((kind) => {
       if (kind === ts.SignatureKind.Construct && this.#handles.includes(at)) return [];
       const [olds, currents] = [before, after].map((type) => this.#checker.getSignaturesOfType(type, kind));
-      if (this.#isExact && olds.length > 0 && currents.length > olds.length) return [`${at}: has a new overload`];
       return olds.flatMap((old) => {
         const attempts = currents.map((current) => this.#signatures(old, current, at, isInput));
         return attempts.sort((a, b) => a.length - b.length)[0] ?? [`${at}: can no longer be called`];

@@ -93,33 +93,17 @@ export function lockd(...args: string[]): ReturnType<typeof runCli>;
 /** Parses the complete lines that are JSON objects. */
 export function jsonLines(text: string): Record<string, unknown>[];
 
-/** Orders versions, oldest first. A prerelease comes before its release. */
-export function byVersion(one: string, other: string): number;
-
-/** The commit of each release that is built from the history. */
-export const COMMITS: Readonly<Record<string, string>>;
-
-/** The newest version that is kept, which can be a prerelease. Running it needs the history. */
-export const NEWEST_RELEASE: string;
-
-/**
- * Returns `first` and every later released version, oldest first. `npm test` works without the history, so there it
- * omits the versions that are built from it.
- */
-export function releasesSince(first: string): string[];
+/** The release that must run beside this checkout. */
+export const LAST_RELEASE: { readonly version: string; readonly commit: string };
 
 /** For slow cases that mostly repeat the first: only that one, or all with FULL_TESTS=1. */
 export function firstUnlessFull<Case>(cases: readonly Case[]): Case[];
 
-/** The oldest and the newest of these versions, or all with FULL_TESTS=1. The oldest comes first. */
-export function oldestAndNewest(versions: readonly string[]): string[];
-
-/** For tests that are slow for each version: the newest release, and with FULL_TESTS=1 the others back to `first`. */
-export function upgradesSince(first: string): string[];
-
-/** A released version, unpacked into a temporary folder. From 0.7.0 on, its first use builds it from the history. */
+/**
+ * The last release, unpacked into a temporary folder. Its first use builds it from the history, which the tests of
+ * `npm test` must not need.
+ */
 export class Release {
-  constructor(version: string);
   /** The path of this release's `lockd` executable. */
   get bin(): string;
   /** Imports this release's SDK. */

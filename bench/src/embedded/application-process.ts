@@ -31,8 +31,8 @@ async function open(): Promise<LockClient> {
   const { library, peersFile, secret, isEmbedded, port, dataDir, minVoters, sessionTtl } = settings;
   const list = (): string[] => readFileSync(peersFile ?? '', 'utf8').split(',');
   if (!isEmbedded) {
-    const { connect, endpointsFrom } = (await import(`${library}client.js`)) as typeof sdk;
-    return connect({ endpoints: endpointsFrom(list), secret });
+    const { connect } = (await import(`${library}client.js`)) as typeof sdk;
+    return connect({ endpoints: list, secret });
   }
   const { embed, createLogger } = (await import(`${library}index.js`)) as typeof lockd;
   const log = createLogger({ level: 'info', format: 'human', write: (line) => process.stderr.write(line) });

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { connect, endpointsFrom, type LockClient } from '@lockd/client';
+import { connect, type LockClient } from '@lockd/client';
 import { reservePorts } from '@lockd/testkit';
 import { type Child, tailOf, waitUntil } from '../processes/children.ts';
 import { initCluster, PEER_PORT_OFFSET } from '../systems/embedded-system.ts';
@@ -60,7 +60,7 @@ export class Fleet {
     for (let started = 0; started < count; started++) await this.#start();
     await initCluster(addresses(), secret);
     await Promise.all(this.instances.map(({ child }) => this.#application.ready(child)));
-    this.#operator = await connect({ endpoints: endpointsFrom(addresses), secret, sessionTtl });
+    this.#operator = await connect({ endpoints: addresses, secret, sessionTtl });
     await this.threeVoters();
   }
 

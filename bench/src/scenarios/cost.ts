@@ -48,7 +48,6 @@ type Plan = typeof FULL;
 interface Starts {
   readonly fresh: number;
   readonly aged: number;
-  readonly firstAged: number;
 }
 
 /** Percent of a core. */
@@ -60,7 +59,7 @@ interface Idle {
 
 export function runCost(context: Context, { short, calls, node }: CostOptions): Promise<Findings> {
   const plan = { ...(short === true ? SHORT : FULL), ...(calls !== undefined && { calls }) };
-  return withReleasedLibrary(BASELINE, async (released) => {
+  return withReleasedLibrary(async (released) => {
     const current = await bundleLibrary();
     const libraries = [released, current] as const;
     const inUse = [];
@@ -94,7 +93,7 @@ export function runCost(context: Context, { short, calls, node }: CostOptions): 
       ],
     ];
     notes.push(
-      `Starts are medians of ${plan.repeats}, on copies of a directory that 0.4.0 has aged. The first start on it is not among them: it took ${formatMillis(starts[0].firstAged)} ms with ${BASELINE}, and ${formatMillis(starts[1].firstAged)} ms with this checkout. Both trim the log then.`,
+      `Starts are medians of ${plan.repeats}, on copies of a directory that ${BASELINE} has aged. The first start on it is not among them.`,
       `Idle processes are measured for ${plan.idleMs / 1000} s after ${plan.restMs / 1000} s of rest. A voter is the mean of a cluster of three.`,
     );
     return {
@@ -160,7 +159,6 @@ async function measureStarts(
   const summary = ({ fresh, aged }: (typeof sides)[0]): Starts => ({
     fresh: median(fresh.slice(1)),
     aged: median(aged.slice(1)),
-    firstAged: aged[0] as number,
   });
   return { starts: [summary(sides[0]), summary(sides[1])], lockfile: median(lockfile.slice(1)) };
 }

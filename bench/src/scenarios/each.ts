@@ -22,7 +22,7 @@ const CONCURRENCIES = [1, 10, 100];
 export async function runEach(context: Context, options: EachOptions): Promise<Findings> {
   const { repeats, seconds, failing } = options;
   const current = await bundleLibrary();
-  return withReleasedLibrary(BASELINE, async (released) => {
+  return withReleasedLibrary(async (released) => {
     async function measure<Result>(concurrency: number, task: EachSettings['task'], round = 0): Promise<Pair<Result>> {
       const results = new Map<string, Result>();
       for (const library of round % 2 === 0 ? [released, current] : [current, released]) {

@@ -4,7 +4,6 @@ import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join, relative, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { COMMITS } from '@lockd/testkit';
 import { build, type Plugin } from 'esbuild';
 import { applyEdits, type Edit } from '../sim/planted/edit.ts';
 import { UsageError } from '../usage.ts';
@@ -17,10 +16,10 @@ const COMMON = [DRIVER, 'packages/raft/src/testing/simulated-disk.ts'];
 
 export const CHECKOUT = 'checkout';
 
-/** Builds the worker of a release, a commit or `CHECKOUT` in a new `folder`, and resolves to its path. */
+/** Builds the worker of a commit or `CHECKOUT` in a new `folder`, and resolves to its path. */
 export async function bundleWorker(version: string, folder: string, planted?: Edit): Promise<string> {
   mkdirSync(folder);
-  const tree = version === CHECKOUT ? ROOT : extract(COMMITS[version] ?? version, folder);
+  const tree = version === CHECKOUT ? ROOT : extract(version, folder);
   const outfile = join(folder, 'worker.mjs');
   await build({
     entryPoints: [join(tree, DRIVER, 'row-worker.ts')],
@@ -40,7 +39,7 @@ export async function bundleWorker(version: string, folder: string, planted?: Ed
 
 function extract(commit: string, folder: string): string {
   if (spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status !== 0)
-    throw new UsageError(`${commit} is not a commit of this clone, or a release in releases/commits.json`);
+    throw new UsageError(`${commit} is not a commit of this clone`);
   execFileSync('git', ['archive', '--output', join(folder, 'sources.tar'), commit, ...SOURCES], { cwd: ROOT });
   execFileSync('tar', ['-xf', 'sources.tar'], { cwd: folder });
   for (const path of COMMON) cpSync(join(ROOT, path), join(folder, path), { recursive: true });

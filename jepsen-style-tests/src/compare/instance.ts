@@ -37,7 +37,7 @@ export class Instance {
     stage.after(chance.below(300), () => this.#embed());
   }
 
-  /** Takes the steps of `close()`, which releases before 0.10.0 cannot run on a simulated clock, and exits. */
+  /** Takes the steps of `close()`, and exits. */
   close(): void {
     if (!this.process.isAlive) return;
     this.workload.stop();

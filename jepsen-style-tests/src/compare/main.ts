@@ -1,9 +1,8 @@
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { NEWEST_RELEASE } from '@lockd/testkit';
+import { LAST_RELEASE } from '@lockd/testkit';
 import { type Arguments, readArguments, UsageError, wholeNumber } from '../usage.ts';
-import { reasonToAccept } from './accepted.ts';
 import { bundleWorker, CHECKOUT } from './bundle.ts';
 import { REGRESSIONS, type Regression } from './planted.ts';
 import { ROWS, type Row } from './rows.ts';
@@ -12,10 +11,10 @@ import { Version } from './version.ts';
 
 const USAGE = `usage: npm run compare -- [options]
 
-Compares the availability of two versions in simulation. A version is a release since 0.8.0, a commit, or "${CHECKOUT}".
+Compares the availability of two versions in simulation. A version is a commit, or "${CHECKOUT}".
 
   --candidate VERSION  the version to judge (default: ${CHECKOUT})
-  --against VERSION    the version that it must match (default: the newest release)
+  --against VERSION    the version that it must match (default: the last release)
   --rows REGEXP        only the rows whose names match, such as 'busy leader.*3'
   --seed N             the first seed (default: 1)
   --against-seed N     another first seed for the version of --against
@@ -23,7 +22,7 @@ Compares the availability of two versions in simulation. A version is a release 
   --planted NAME       plant a regression in the candidate, to test the comparison
   --trace              print the events of the candidate's runs
 
-Exits with 1 if a row is worse and not accepted, and with 2 for an invalid command line.`;
+Exits with 1 if a row is worse, and with 2 for an invalid command line.`;
 
 const TEXT = { type: 'string' } as const;
 const OPTIONS = {
@@ -74,7 +73,7 @@ function rowsMatching(text: string): [string, Row][] {
 /** Prints the table, and resolves to the exit code. */
 async function compare(values: Arguments['values'], folder: string): Promise<number> {
   const candidate = String(values['candidate'] ?? CHECKOUT);
-  const against = String(values['against'] ?? NEWEST_RELEASE);
+  const against = String(values['against'] ?? LAST_RELEASE.commit);
   const rows = rowsMatching(String(values['rows'] ?? ''));
   const seed = wholeNumber('--seed', values['seed'], 1, 0, MAX_SEED);
   const againstSeed = wholeNumber('--against-seed', values['against-seed'], seed, 0, MAX_SEED);
@@ -85,25 +84,23 @@ async function compare(values: Arguments['values'], folder: string): Promise<num
   const newer = new Version(label, await bundleWorker(candidate, join(folder, 'candidate'), planted?.edit));
   print(`${against} from seed ${againstSeed} -> ${label} from seed ${seed}`);
   print('condition, event, instances', 'seeds', ...TITLES);
-  const counts = { worse: 0, accepted: 0 };
+  let worseCount = 0;
   try {
     for (const [row, { isHealthy }] of rows) {
       const runOlder: Run = (nth) => older.measure({ row, seed: againstSeed + nth, isTraced: false });
       const runNewer: Run = (nth) => newer.measure({ row, seed: seed + nth, isTraced: values['trace'] === true });
       const verdict = await judge(runOlder, runNewer, confirmations, isHealthy);
       const isWorse = verdict.worse.length > 0;
-      const reason = reasonToAccept(against, row, verdict.worse);
-      if (isWorse) counts[reason === undefined ? 'worse' : 'accepted'] += 1;
+      if (isWorse) worseCount += 1;
       const titles = verdict.worse.map((measure) => RULES[measure].title);
-      const remark = reason === undefined ? `WORSE: ${titles.join(', ')}` : `accepted: ${reason}`;
-      print(row, String(verdict.seeds), ...cellsOf(verdict), isWorse ? remark : '');
+      print(row, String(verdict.seeds), ...cellsOf(verdict), isWorse ? `WORSE: ${titles.join(', ')}` : '');
     }
   } finally {
     older.stop();
     newer.stop();
   }
-  print(`rows: ${rows.length}, worse: ${counts.worse}, accepted: ${counts.accepted}`);
-  return counts.worse === 0 ? 0 : 1;
+  print(`rows: ${rows.length}, worse: ${worseCount}`);
+  return worseCount === 0 ? 0 : 1;
 }
 
 const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'lockd-compare-')));

@@ -30,7 +30,6 @@ function commit(): string {
 
 const EXPECTED_WARNINGS: readonly (string | undefined)[] = [
   'LOCKD_CREATING_CLUSTER',
-  'LOCKD_DEPRECATED',
   'LOCKD_JOBS_REFUSED',
   'LOCKD_LEADER_RESTARTS',
   'LOCKD_LEADER_RETURNED',

@@ -5,8 +5,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { lockdOrThrow } from '../../src/cluster/lockd-cli.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 
-test('a 0.2.0 client whose session an operator ends is notified of its lost lock before the next holder gets it, and opens a new session', async () => {
-  const release = new Release('0.2.0');
+test('a client of the last release whose session an operator ends is notified of its lost lock before the next holder gets it, and opens a new session', async () => {
+  const release = new Release();
   onTestFinished(() => release.remove());
   await withRealCluster(async ({ endpoints }) => {
     const lockd = (...args: string[]): Promise<unknown> => lockdOrThrow(...args, '--endpoints', endpoints.join());

@@ -1,43 +1,23 @@
-import { connect } from '@lockd/client';
-import { LOCKD_BIN, lockd, Release, upgradesSince, WAIT_MS } from '@lockd/testkit';
-import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { LOCKD_BIN, lockd, Release, WAIT_MS } from '@lockd/testkit';
+import { afterAll, expect, test } from 'vitest';
 import { LockLoad } from '../support/lock-load.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
-import { checkRollingUpgrade, roll } from '../support/rolling-upgrade.ts';
+import { checkRollingUpgrade } from '../support/rolling-upgrade.ts';
 
-const release = new Release('0.1.0');
-afterAll(() => release.remove());
+const earlier = new Release();
+afterAll(() => earlier.remove());
 
-/** 2026-01-01 in Unix microseconds. Fencing tokens that start at a cluster's bootstrap time are larger than this. */
-const RELEASED_US = 1_767_225_600_000_000;
+/** The highest cluster level that the last release supports. */
+const LEVEL = 3;
 
-async function tokenFrom(endpoints: readonly string[]): Promise<number> {
-  const client = await connect({ endpoints });
-  const lock = await client.acquire('token');
-  const { token } = lock;
-  await lock.release();
-  await client.close();
-  return token;
-}
-
-const LEVELS: Record<string, number> = { '0.1.0': 1, '0.2.0': 2 };
-
-test.for(upgradesSince('0.1.0'))(
-  'a rolling upgrade from %s, a rollback and a second upgrade lose no lock under load from old and new clients',
-  { timeout: 240_000 },
-  async (version) => {
-    const earlier = new Release(version);
-    onTestFinished(() => earlier.remove());
-    await checkRollingUpgrade(earlier, LEVELS[version] ?? 3);
-  },
-);
+test('a rolling upgrade from the last release, a rollback and a second upgrade lose no lock under load from old and new clients', async () => {
+  await checkRollingUpgrade(earlier, LEVEL);
+}, 240_000);
 
 test.for(['leader', 'newcomer'])(
-  'a member is replaced under load while the %s runs 0.14.0',
+  'a member is replaced under load while the %s runs the last release',
   { timeout: 120_000 },
   async (role) => {
-    const earlier = new Release('0.14.0');
-    onTestFinished(() => earlier.remove());
     await withRealCluster(
       async ({ cluster, endpoints }) => {
         const load = await LockLoad.start(endpoints, { clients: 2, workers: 4, names: 3 });
@@ -60,37 +40,3 @@ test.for(['leader', 'newcomer'])(
     );
   },
 );
-
-describe('real processes of release 0.1.0', { tags: 'full' }, () => {
-  test('a new cluster pinned to feature level 1 can be downgraded to 0.1.0, and its timestamp-based fencing tokens keep increasing', async () => {
-    vi.stubEnv('LOCKD_CLUSTER_LEVEL', '1');
-    await withRealCluster(async ({ cluster, endpoints }) => {
-      let last = 0;
-      const checkProgress = async (): Promise<void> => {
-        const token = await tokenFrom(endpoints);
-        expect(token).toBeGreaterThan(last);
-        last = token;
-      };
-      await checkProgress();
-      expect(last).toBeGreaterThan(RELEASED_US);
-      // Use SIGKILL for the rolling downgrade, so that 0.1.0 must also open data directories left by a crash.
-      await roll(cluster, release.bin, checkProgress, (node) => node.kill());
-    });
-  }, 120_000);
-
-  test('a cluster bootstrapped with a 0.1.0 member issues small fencing tokens instead of timestamp-based ones, even after an upgrade', async () => {
-    await withRealCluster(
-      async ({ cluster, endpoints }) => {
-        expect(await tokenFrom(endpoints)).toBeLessThan(1000);
-        await roll(cluster, LOCKD_BIN, async () => undefined);
-        expect(await tokenFrom(endpoints)).toBeLessThan(1000);
-      },
-      {
-        prepare: (cluster) => {
-          const node = cluster.nodes.get('n2');
-          if (node !== undefined) node.bin = release.bin;
-        },
-      },
-    );
-  }, 120_000);
-});

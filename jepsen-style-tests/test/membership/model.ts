@@ -21,8 +21,8 @@ export interface Rollout {
   readonly minVoters: 1 | 3;
   /** Whether a copy takes longer than `handover`. */
   readonly hasLargeTable?: true;
-  /** Whether applicants omit `startedMs`, as those of 0.7 do. */
-  readonly isRollback?: true;
+  /** Whether applicants seem older than every member, and so get no seat for being new. */
+  readonly hasSlowClocks?: true;
 }
 
 const LIVES = ['staying', 'due', 'leaving', 'gone'] as const;
@@ -209,7 +209,7 @@ export class Model {
   }
 
   #applicantOf({ name, isNew }: Instance): MembershipPolicy.Applicant {
-    return { name, startedMs: this.#rollout.isRollback ? undefined : startOf(isNew) };
+    return { name, startedMs: this.#rollout.hasSlowClocks ? 0 : startOf(isNew) };
   }
 
   /** The orchestrator also replaces an instance that has crashed. */

@@ -1,4 +1,4 @@
-import { Release, upgradesSince } from '@lockd/testkit';
+import { Release } from '@lockd/testkit';
 import type * as service from 'lockd/service';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { PodSetup } from '../../src/sim/embedded/context.ts';
@@ -61,8 +61,8 @@ test('a voter warns if only spare instances stay, and no leader lasts long enoug
   expect(counts['LOCKD_HANDOVER_FAILED']).toBeGreaterThan(0);
 });
 
-describe.for(upgradesSince('0.7.0'))('beside lockd %s', async (version) => {
-  const release = new Release(version);
+describe('beside the last release', async () => {
+  const release = new Release();
   afterAll(() => release.remove());
   const { Controller } = (await release.load('lockd/dist/esm/service.js')) as typeof service;
   const open: PodSetup['open'] = (environment) => Controller.open(environment);

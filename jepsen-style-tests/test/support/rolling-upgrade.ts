@@ -60,14 +60,10 @@ export async function checkRollingUpgrade(release: Release, level: number): Prom
   );
 }
 
-async function stop(node: NodeProcess): Promise<void> {
-  expect(await node.terminate()).toBe(true);
-}
-
 /** Restarts the nodes one at a time with another binary. */
-export async function roll(cluster: Cluster, bin: string, afterEach: () => Promise<void>, end = stop): Promise<void> {
+async function roll(cluster: Cluster, bin: string, afterEach: () => Promise<void>): Promise<void> {
   for (const node of cluster.nodes.values()) {
-    await end(node);
+    expect(await node.terminate()).toBe(true);
     node.bin = bin;
     await node.start();
     expect(await cluster.waitForHealth(WAIT_MS), `${node.spec.name} is back`).toBe(true);
@@ -84,7 +80,7 @@ async function finishUpgrade(cluster: Cluster): Promise<void> {
   expect(answer?.['level']).toBe(LATEST_LEVEL);
 }
 
-/** Restarts the whole cluster with an earlier release, which must refuse the data and leave it unchanged. */
+/** Restarts the whole cluster with the last release, which must refuse the data and leave it unchanged. */
 async function checkDowngradeRefused(cluster: Cluster, release: Release): Promise<void> {
   const nodes = [...cluster.nodes.values()];
   await Promise.all(nodes.map((node) => node.terminate()));

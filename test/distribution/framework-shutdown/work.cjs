@@ -31,10 +31,8 @@ function observe(client) {
   }
   Object.defineProperty(locks.cluster, 'leave', { value: reportingLeave });
   const close = locks.close.bind(locks);
-  let closeCount = 0;
+
   async function reportingClose(options) {
-    // nestjs-by-hand.cjs has its hook in two modules.
-    if (settings.isByHand && closeCount++ > 0) return close(options);
     report('lockd-closing');
     stages.emit('closing');
     await close(options);

@@ -42,21 +42,6 @@ export function guideProgram(framework, format) {
   return format === 'ESM' ? { 'main.mjs': text } : { 'main.cjs': `void (async () => {\n${required(text)}})()` };
 }
 
-/** The files of an Express application with a handler that was copied from the guides of 0.15.0. */
-export function copiedProgram(name) {
-  const [, first, handover, nextjs] = read(import.meta.dirname, 'handlers-0.15.0.txt')
-    .replaceAll('sleep(4000)', 'sleep(3_600_000)')
-    .replaceAll("drain: '3s'", "drain: '1h'")
-    .split(/^--- \w+\n/m);
-  const upTo = (line) => first.slice(0, first.indexOf(line));
-  if (name === 'Next.js') {
-    const main = `import { closeOnSignals } from './shutdown.mjs'\n${application(upTo('const responses'), 'Express')}`;
-    return { 'main.mjs': `${main}closeOnSignals(locks, jobs)`, 'shutdown.mjs': nextjs };
-  }
-  const withHandover = upTo('async function shutDown') + handover.replace("console.log('report')", '{}');
-  return { 'main.mjs': application(name === 'handover' ? withHandover : first, 'Express') };
-}
-
 /** The files that differ from those of the Next.js example. */
 export function nextProgram(format) {
   const shutdown = replaced(read(NEXT_EXAMPLE, 'lib/shutdown.js'), 'client: locks,', "$& requestDrain: '1h',");

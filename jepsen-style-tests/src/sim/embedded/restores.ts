@@ -46,7 +46,7 @@ export async function backUp(fleet: Fleet): Promise<Backup> {
   await fleet.pass(1000);
   const source = await reading;
   if (source === undefined) throw new Error('the leader has no log');
-  return { path: 'locks.backup', source };
+  return { path: 'locks.backup', source, neededBytes: 0 };
 }
 
 /** Restores a backup with up to two failed attempts. Exactly one cluster must result, with the backup's records. */

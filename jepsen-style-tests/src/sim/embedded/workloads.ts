@@ -89,8 +89,7 @@ export class Workloads {
   begin(): void {
     this.#stopListening = onWarning((code, text) => {
       const isOfSteal = code === 'LOCKD_LOST' && text.includes(this.#account.name);
-      // The deposits use `reentrant: true` on purpose.
-      if (!isOfSteal && code !== 'LOCKD_DEPRECATED') this.running?.({ type: 'message', kind: `warning ${code}`, text });
+      if (!isOfSteal) this.running?.({ type: 'message', kind: `warning ${code}`, text });
     });
     // The lanes steal locks, and let calls fail.
     if (this.#hasLanes) this.checks.expect(undefined);
@@ -179,17 +178,18 @@ export class Workloads {
     const { world, judge } = this.#parts;
     const time = workloadTime(world, process, () => 1);
     const random = Random.split(this.#seed, `${name} deposits`);
-    const paths = this.tracksHolding ? DEPOSIT_PATHS : (['direct', 'reentrant: lock'] as const);
     const work = (): Promise<void> => time.sleep(random.between(10, 300));
     for (;;) {
       await time.sleep(this.#untilBurstMs(this.#stretch * DEPOSIT_EVERY_MS, random), signal);
       if (signal.aborted) return;
       // Faults alone rarely cost the lock between a read and its write.
       const options = random.chance(0.25) ? { steal: true } : { wait: 1000 };
-      await deposit(client, this.#account, { path: random.pick(paths), options, work }).catch((error: unknown) => {
-        // The two sides of a fork issue the same fencing tokens.
-        if (!(error instanceof LockdError || (error instanceof Violation && judge.hasForked))) throw error;
-      });
+      await deposit(client, this.#account, { path: random.pick(DEPOSIT_PATHS), options, work }).catch(
+        (error: unknown) => {
+          // The two sides of a fork issue the same fencing tokens.
+          if (!(error instanceof LockdError || (error instanceof Violation && judge.hasForked))) throw error;
+        },
+      );
     }
   }
 

@@ -40,8 +40,8 @@ export class FencedAccount {
   }
 }
 
-/** The ways from a deposit's read to its write. The last two need `trackHolding`. */
-export const DEPOSIT_PATHS = ['direct', 'reentrant: lock', 'reentrant: true', 'two deep'] as const;
+/** The ways from a deposit's read to its write. */
+export const DEPOSIT_PATHS = ['direct', 'reentrant', 'two deep'] as const;
 
 export interface Deposit {
   readonly path: (typeof DEPOSIT_PATHS)[number];
@@ -60,8 +60,7 @@ export function deposit(client: LockClient, account: FencedAccount, { path, opti
     if (balance === undefined) return;
     await work(lock);
     const write = ({ token }: HeldLock): void => account.write(token, balance);
-    const reentrant = path === 'reentrant: lock' ? lock : true;
-    const helper = (): Promise<void> => client.withLock(name, { wait, reentrant }, write);
+    const helper = (): Promise<void> => client.withLock(name, { wait, reentrant: lock }, write);
     if (path === 'direct') write(lock);
     else if (path === 'two deep') await client.withLock(`${name} ledger`, { wait, mode: 'shared' }, helper);
     else await helper();

@@ -17,13 +17,13 @@ const FOUNDING_US = 2_000_000;
  */
 const INDEX_MIN = 1_000;
 
-/** Chooses the clock skew, the lockd versions and the faults with which a run's cluster bootstraps. */
+/** Chooses the clock skew, the options and the faults with which a run's cluster bootstraps. */
 export class Founding {
   readonly #world: World;
   readonly #counters: Counters;
   readonly #chance: Chance;
   readonly #isDisturbed: boolean;
-  /** Which nodes simulate an earlier lockd version, which can only begin its log at index 1. */
+  /** Which nodes lack the option `firstIndex`, and so can only begin their log at index 1. */
   readonly #isEarly: 'no node' | 'some nodes' | 'all nodes';
 
   constructor(seed: number, world: World, counters: Counters) {
@@ -35,8 +35,8 @@ export class Founding {
   }
 
   /**
-   * Returns a function that derives a new log's first index from the node's clock, or undefined if the node simulates
-   * an old version whose log always begins at 1. The clock skew is small on purpose, so that a bug that lets two nodes
+   * Returns a function that derives a new log's first index from the node's clock, or undefined for a node without
+   * that option, whose log always begins at 1. The clock skew is small on purpose, so that a bug that lets two nodes
    * choose different first indexes produces overlapping logs.
    */
   firstIndexOf(id: string): (() => { readonly index: number }) | undefined {

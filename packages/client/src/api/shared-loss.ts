@@ -15,14 +15,14 @@ export function sharedLossOf(
   wireNames: RequestSpec['wireNames'],
   { reentrant, background, mode }: AcquireLockOptions,
 ): RequestSpec['sharedLoss'] {
-  if (typeof wireNames !== 'string' || !(reentrant || (mode === 'shared' && background !== true))) return undefined;
-  const candidates =
-    reentrant instanceof HeldLock
-      ? [reentrant].filter((lock) => lock.state === 'lost' || HeldLock.isReliedOn(lock))
-      : holding.locks().filter(HeldLock.isReliedOn);
+  const isReentry = reentrant instanceof HeldLock;
+  if (typeof wireNames !== 'string' || !(isReentry || (mode === 'shared' && background !== true))) return undefined;
+  const candidates = isReentry
+    ? [reentrant].filter((lock) => lock.state === 'lost' || HeldLock.isReliedOn(lock))
+    : holding.locks().filter(HeldLock.isReliedOn);
   const locks = candidates.filter((lock) => {
     const hold = HeldLock.holdOf(lock);
-    return hold.host === host && hold.isOn(wireNames) && (Boolean(reentrant) || hold.isShared);
+    return hold.host === host && hold.isOn(wireNames) && (isReentry || hold.isShared);
   });
   if (locks.length === 0) return undefined;
   // A function may have taken its lost lock again, with a plain call. Calls under the new lock share only that one.

@@ -48,8 +48,6 @@ export class Link implements ConnectionHandler {
    */
   isProbe = false;
   welcome: Welcome | undefined;
-  /** Whether all members, when they lead, add a grace period of one sixth to each lease, as the node last reported. */
-  hasLeaseGrace = false;
   /**
    * When the handshake was sent, and how long its response took. That round trip is added to the timeout of later
    * responses.
@@ -158,7 +156,6 @@ export class Link implements ConnectionHandler {
         if (message[TYPE] === 'welcome') {
           const welcome = message[REPLY.welcome.welcome];
           this.welcome = welcome;
-          this.hasLeaseGrace = welcome.leaseGrace === true;
           this.#owner.onWelcome(this, welcome);
         } else {
           this.#owner.onMessage(this, message);

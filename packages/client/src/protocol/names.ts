@@ -36,7 +36,7 @@ export function escapeLoneSurrogates(name: string): string {
 }
 
 /**
- * The escaped form of the metadata key `__proto__`. Clients of version 0.1 close the connection if they receive the raw
+ * The escaped form of the metadata key `__proto__`. Stored metadata has this form, and a decoder may refuse the raw
  * key. No other key can collide with this form, because underscores are not otherwise escaped.
  */
 const ESCAPED_PROTO = `${ESCAPE}005f_proto__`;

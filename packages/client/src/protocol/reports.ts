@@ -41,10 +41,7 @@ export interface SessionList {
   readonly sessions: readonly SessionInfo[];
   /** Number of live sessions, including those beyond the limit. */
   readonly total: number;
-  /**
-   * The sort order that the request asked for, if any. Nodes before 0.4.0 ignore the requested order, and omit this
-   * field.
-   */
+  /** The sort order that the request asked for, if any. */
   readonly order?: SessionOrder | undefined;
 }
 
@@ -69,7 +66,7 @@ export interface TopRow {
   readonly waiting: number;
   /** The lock's first holder now. Absent for a prefix. */
   readonly holder?: HolderInfo;
-  /** The fields of this row whose values are estimates. Absent if there are none, and before 0.4.0. */
+  /** The fields of this row whose values are estimates. Absent if there are none. */
   readonly estimates?: readonly TopFigure[];
 }
 
@@ -88,7 +85,6 @@ export interface TopReport {
   readonly prefixes: readonly TopRow[];
   /**
    * The locks with the most standby waiters, such as election candidates, which the other rows do not count as waiting.
-   * Absent before 0.4.0.
    */
   readonly standbys?: readonly StandbyRow[];
 }
@@ -149,7 +145,7 @@ export interface PastHold extends HoldInfo {
   readonly cause: HoldCause;
   /**
    * For `lease-expired`: set for a key of the Redis adapter that no heartbeat kept alive, such as a cooldown. A search
-   * for lost locks omits it. Never set for a lock of Redlock. Absent before 0.5.0.
+   * for lost locks omits it. Never set for a lock of Redlock.
    */
   readonly isKeyExpiry?: true;
   /** For `session-expired`: set if `onCrash: 'release'` has proved that the process had ended. */
@@ -188,7 +184,7 @@ export interface LockHistory {
   readonly current: readonly HoldInfo[];
   /**
    * The total number of holders that qualify for `current`, including those that are not listed. Null if no node is up
-   * to date. Absent for `search-history`, and before 0.4.0.
+   * to date. Absent for `search-history`.
    */
   readonly currentCount?: number | null;
   /**

@@ -8,7 +8,7 @@ export type SessionOrder = (typeof SESSION_ORDERS)[number];
 export const LOCK_ORDERS = ['name', 'waiting', 'age'] as const;
 export type LockOrder = (typeof LOCK_ORDERS)[number];
 
-/** Narrows and sorts a `list`. Nodes before 0.4.0 ignore it, and respond with a plain array. */
+/** Narrows and sorts a `list`. */
 export interface LockSearch {
   /** Text that the lock names must contain. The match is case-insensitive. */
   readonly contains: string;
@@ -31,12 +31,9 @@ export type ScheduleState = 'stuck' | 'overdue' | 'failed' | 'ok';
 
 export const SCHEDULE_ORDERS = ['name', 'state'] as const;
 
-/**
- * Makes `list` return schedules instead of locks. It is no request of its own, because a node closes the connection on
- * an unknown request. Nodes before 0.5.0 ignore it, and respond with an array.
- */
+/** Makes `list` return schedules instead of locks. */
 export interface ScheduleQuery {
-  /** Replaces the `limit` of `list`. Set that to 0, so that an older node does not scan its locks. */
+  /** Replaces the `limit` of `list`. */
   readonly limit: number;
   /** `name` reads only as far as the page reaches. `state` reads and counts all schedules that match. */
   readonly order: (typeof SCHEDULE_ORDERS)[number];

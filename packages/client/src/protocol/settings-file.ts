@@ -40,10 +40,7 @@ export function variableName(setting: string): string {
   return `LOCKD_${setting.toUpperCase().replaceAll('-', '_')}`;
 }
 
-/**
- * The settings whose environment variables keep surrounding quotes, because older nodes treat the quotes as part of an
- * auth token or a data directory.
- */
+/** The settings whose environment variables keep surrounding quotes, which can be a part of such a value. */
 const QUOTED: ReadonlySet<string> = new Set(['command', 'credentials', 'data-dir', 'reason']);
 
 /**

@@ -1,10 +1,10 @@
+import type { RedisPort } from '../api/redis-port.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { invalid, LockdError, noQuorumError } from '../errors/errors.ts';
 import { throwUncertain, uncertain } from '../errors/outcome.ts';
 import { LIMITS, withGrace } from '../protocol/index.ts';
 import type { Grant } from './grants.ts';
 import type { OldRedis, RedisKeys } from './old-redis.ts';
-import type { Port } from './port.ts';
 
 /** The shortest duration of a Redis adapter lock in lockd. Shorter durations are raised to it. */
 export const SHORTEST_MS: number = withGrace(LIMITS.minKeyedLeaseMs);
@@ -23,10 +23,10 @@ const RETRY_MS = 100;
  * sessions.
  */
 export class Extender {
-  readonly #port: Port;
+  readonly #port: RedisPort;
   readonly #old: OldRedis | undefined;
 
-  constructor(port: Port, old: OldRedis | undefined) {
+  constructor(port: RedisPort, old: OldRedis | undefined) {
     this.#port = port;
     this.#old = old;
   }
@@ -132,7 +132,7 @@ export class Extender {
       } catch (thrown) {
         mayHaveApplied ||= thrown instanceof LockdError && thrown.outcome !== 'not-applied';
         const error = mayHaveApplied ? uncertain(thrown) : thrown;
-        const isTransient = error instanceof LockdError && error.retryable && this.#port.isClosing !== true;
+        const isTransient = error instanceof LockdError && error.retryable && !this.#port.isClosing;
         if (!isTransient || restMs() <= RETRY_MS) throw error;
         await this.#port.pause(RETRY_MS);
         // Check the deadline again, because the event loop may have been blocked during the pause.

@@ -1,5 +1,5 @@
+import type { RedisPort } from '../api/redis-port.ts';
 import { noQuorumError, overloadedError } from '../errors/errors.ts';
-import type { Port } from './port.ts';
 
 /**
  * Keeps the commands on one key in call order, as a Redis connection does. The lockd client already orders
@@ -7,12 +7,12 @@ import type { Port } from './port.ts';
  * to Redis during a migration.
  */
 export class NameQueues {
-  readonly #port: Port;
+  readonly #port: RedisPort;
   /** For each key, a promise that resolves when all its commands have settled. */
   readonly #tails = new Map<string, Promise<unknown>>();
   #waitingCount = 0;
 
-  constructor(port: Port) {
+  constructor(port: RedisPort) {
     this.#port = port;
   }
 
@@ -27,7 +27,7 @@ export class NameQueues {
     timeoutMs: number = this.#port.requestTimeoutMs,
   ): Promise<Value> {
     const earlier = this.isEmpty(names) ? undefined : this.#earlier(names);
-    if (earlier !== undefined && this.#waitingCount >= (this.#port.maxPending ?? Number.POSITIVE_INFINITY))
+    if (earlier !== undefined && this.#waitingCount >= this.#port.maxPending)
       return Promise.reject(
         overloadedError(`${this.#waitingCount} Redis commands wait for earlier ones: raise \`maxPending\``),
       );

@@ -1,6 +1,6 @@
+import type { RedisPort } from '../api/redis-port.ts';
 import { LockdError } from '../errors/errors.ts';
 import { thrownText } from '../protocol/index.ts';
-import type { Port } from './port.ts';
 
 /** Runs a script in Redis. It sends the command before it returns, and never throws. */
 export type Evaluate = (lua: string, keys: readonly string[], args: readonly string[]) => Promise<unknown>;
@@ -96,9 +96,9 @@ export class RedisLease {
  */
 export class OldRedis {
   readonly #evaluate: Evaluate;
-  readonly #port: Port;
+  readonly #port: RedisPort;
 
-  constructor(evaluate: Evaluate, port: Port) {
+  constructor(evaluate: Evaluate, port: RedisPort) {
     this.#evaluate = evaluate;
     this.#port = port;
   }

@@ -1,5 +1,5 @@
+import type { RedisPort } from '../api/redis-port.ts';
 import type { RedisEntry } from '../protocol/index.ts';
-import type { Port } from './port.ts';
 
 /**
  * How long the adapter remembers that a lock was busy. Until then, a retry of the acquire first checks the lock with a
@@ -27,13 +27,13 @@ interface Refusal {
  * write is a log entry that must be synced to disk.
  */
 export class Refusals {
-  readonly #port: Port;
+  readonly #port: RedisPort;
   readonly #latestCommand: () => number;
   /** The failed acquires by the lock's first name, oldest first. */
   readonly #byName = new Map<string, Refusal>();
   readonly #values = new Set<string>();
 
-  constructor(port: Port, latestCommand: () => number) {
+  constructor(port: RedisPort, latestCommand: () => number) {
     this.#port = port;
     this.#latestCommand = latestCommand;
   }

@@ -133,10 +133,10 @@ describe('re-entry', () => {
     expect([outer.holdCount, inner.holdCount, outer.held, inner.held]).toEqual([1, 0, true, false]);
   });
 
-  test('`reentrant: true` shares the lock of the enclosing withLock of the same name', async () => {
+  test('`reentrant: lock` shares the lock of the enclosing withLock', async () => {
     const { world, cluster, client } = await connected();
-    const running = client.withLock('a', () =>
-      client.withLock('a', { reentrant: true }, async (lock) => lock.holdCount),
+    const running = client.withLock('a', (outer) =>
+      client.withLock('a', { reentrant: outer }, async (lock) => lock.holdCount),
     );
     await world.settle();
     expect(await running).toBe(2);
@@ -717,7 +717,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     await expect(connected({ prefix: 7 as never })).rejects.toThrow('`prefix` must be a string, not number');
   });
 
-  test('the LOCKD_SELF_DEADLOCK error suggests `reentrant: lock`, and not the deprecated `true`', async () => {
+  test('the LOCKD_SELF_DEADLOCK error suggests `reentrant: lock`, and no other value', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'acquire') return false;

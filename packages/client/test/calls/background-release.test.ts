@@ -99,7 +99,7 @@ describe('awaitRelease: false', () => {
       'downgrade',
       (client) =>
         client.withLock('a', async (lock) => {
-          await client.withLock('a', { reentrant: true }, () => {});
+          await client.withLock('a', { reentrant: lock }, () => {});
           await lock.downgrade();
         }),
     ],
@@ -131,7 +131,7 @@ describe('awaitRelease: false', () => {
     const mode = change === 'upgrade' ? 'shared' : 'exclusive';
     const result = outcome(
       client.withLock('a', { mode }, async (lock) => {
-        await client.withLock('a', { mode, reentrant: change === 'downgrade' }, () => {});
+        await client.withLock('a', { mode, reentrant: change === 'downgrade' && lock }, () => {});
         const changed = outcome(lock[change]());
         if (end === 'release()') await lock.release();
         return changed;

@@ -1,4 +1,4 @@
-import { connect, type EndpointsFunction, endpointsFrom } from '@lockd/client';
+import { type ConnectOptions, connect, type EndpointsFunction, endpointsFrom } from '@lockd/client';
 import { describe, expect, test } from 'vitest';
 import { readEndpoints } from '../../src/protocol/index.ts';
 import { ScriptedCluster } from '../support/scripted-cluster.ts';
@@ -9,14 +9,14 @@ import { fixedRandom, World } from '../support/world.ts';
  * Connects to a one-node cluster that is reachable only at the addresses in `routes`, not at the one that it
  * advertises.
  */
-function setUp(resolve: EndpointsFunction) {
+function setUp(endpoints: ConnectOptions['endpoints']) {
   const world = new World();
   const cluster = new ScriptedCluster(world, ['fake://n1']);
   const other = new ScriptedCluster(world, ['fake://m1'], 'other');
   const routes = new Map([['first', cluster]]);
   const connecting = outcome(
     connect({
-      endpoints: endpointsFrom(resolve),
+      endpoints,
       clock: world.clock,
       random: fixedRandom(1),
       transport: {
@@ -33,6 +33,12 @@ function setUp(resolve: EndpointsFunction) {
 }
 
 describe('a function as endpoints', () => {
+  test('may be wrapped in `endpointsFrom`', async () => {
+    const { world, connecting } = setUp(endpointsFrom(() => 'first'));
+    await world.advance(100);
+    expect(connecting.state).toBe('fulfilled');
+  });
+
   test("an `endpoints` function is not called while the client is connected, and is called again when the node's address changes", async () => {
     let calls = 0;
     let current = ['first'];

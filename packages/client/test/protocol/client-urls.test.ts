@@ -25,7 +25,7 @@ describe('parsing endpoints', () => {
     ],
     [['ws://a,ws://b'], ['ws://a', 'ws://b']],
     [['ws://a:1/,ws://b:2/'], ['ws://a:1/', 'ws://b:2/']],
-    // These are valid URLs, and earlier versions accepted them.
+    // These are valid URLs, despite their commas.
     [['ws://user:p,w@a:1'], ['ws://user:p,w@a:1']],
     [['wss://proxy/?to=a,b'], ['wss://proxy/?to=a,b']],
   ])('readEndpoints() accepts and normalizes the endpoint input %j', (given, urls) => {

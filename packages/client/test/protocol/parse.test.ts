@@ -165,7 +165,6 @@ describe('what a client accepts', () => {
     ['error', 0, 0, 'LOCKD_BUSY', 'm', 'perhaps', true],
     ['welcome', {}],
     ['leader', 3],
-    ['lease-grace', 1],
     ['members', [{ name: 'a', role: 'king' }]],
   ])('the client rejects the malformed server message %j', (...raw) => {
     expect(() => parseServerMessage(raw as RawMessage)).toThrow(ProtocolError);
@@ -186,7 +185,6 @@ describe('what a client accepts', () => {
       'reattach',
       'leader',
       'members',
-      'lease-grace',
       'result',
       'error',
       'goodbye',

@@ -1,10 +1,10 @@
 /** What the Redis adapter remembers between commands. The test scripts each response of lockd and of Redis. */
 import { describe, expect, test, vi } from 'vitest';
+import type { RedisPort } from '../../src/api/redis-port.ts';
 import { expiredError, finalError, noQuorumError } from '../../src/errors/errors.ts';
 import { LockStore } from '../../src/redis/lock-store.ts';
 import { NameQueues } from '../../src/redis/name-queues.ts';
 import { OldRedis, RedisLease } from '../../src/redis/old-redis.ts';
-import type { Port } from '../../src/redis/port.ts';
 import { outcome } from '../support/setup.ts';
 import { World } from '../support/world.ts';
 
@@ -28,18 +28,21 @@ function setUp(hasRedis = false) {
     () =>
       clock.nowMs() - startMs;
   const lockd = {
-    acquire: vi.fn<Port['acquire']>(async () => OWN.token),
-    extend: vi.fn<Port['extend']>(async () => true),
-    release: vi.fn<Port['release']>(async () => 1),
-    get: vi.fn<Port['get']>(async () => null),
+    acquire: vi.fn<RedisPort['acquire']>(async () => OWN.token),
+    extend: vi.fn<RedisPort['extend']>(async () => true),
+    release: vi.fn<RedisPort['release']>(async () => 1),
+    get: vi.fn<RedisPort['get']>(async () => null),
   };
   const port = {
-    ...{ ...lockd, pause, stopwatch, requestTimeoutMs: 5000 },
+    ...{ ...lockd, pause, stopwatch, requestTimeoutMs: 5000, maxPending: 1000 },
     endOfTurn: async () => {},
+    admitAcquire() {},
+    delayClose() {},
+    releaseInBackground: lockd.release,
     longestRestMs: async () => 3000,
     within: (ms: number, work: Promise<unknown>, errorOf: () => Error) =>
       Promise.race([work, pause(ms).then(() => Promise.reject(errorOf()))]),
-  } as unknown as Port;
+  } as unknown as RedisPort;
   const old = new OldRedis(async () => clock.nowMs(), port);
   const redis = {
     acquire: vi.spyOn(old, 'acquire'),
@@ -221,7 +224,7 @@ describe('a command whose last step is refused has the outcome `unknown`', () =>
 
   test.each(['uncertain', 'slow'])('if its first extend was %s', async (first) => {
     const { store, lockd, world, slow } = await holding();
-    const lost: Port['extend'] = (_names, _value, _token, _leaseMs, _timeoutMs, onUncertain) => {
+    const lost: RedisPort['extend'] = (_names, _value, _token, _leaseMs, _timeoutMs, onUncertain) => {
       onUncertain?.(() => false);
       return Promise.reject(UNCERTAIN);
     };
@@ -344,7 +347,7 @@ test('the TTL of another holder’s lock is the longer of those in lockd and in 
 
 test('maxPending counts only the commands that wait for an earlier one now', async () => {
   const { world, port } = setUp();
-  const queues = new NameQueues({ ...port, maxPending: 1 });
+  const queues = new NameQueues(Object.assign(port, { maxPending: 1 }));
   for (let round = 0; round < 2; round++) {
     const results = ['a', 'a', 'a', 'b'].map((name) => outcome(queues.run([name], async () => {})));
     await world.settle();

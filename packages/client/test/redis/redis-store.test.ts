@@ -7,7 +7,6 @@ import { Grant, Grants } from '../../src/redis/grants.ts';
 import { redisForLocks } from '../../src/redis/index.ts';
 import { LockStore } from '../../src/redis/lock-store.ts';
 import { OldRedis, type RedisKeys } from '../../src/redis/old-redis.ts';
-import type { Port } from '../../src/redis/port.ts';
 import { Refusals } from '../../src/redis/refusals.ts';
 import { STALL_MS } from '../../src/session/stalls.ts';
 import { ScriptedCluster } from '../support/scripted-cluster.ts';
@@ -33,7 +32,7 @@ async function open(options: Partial<ConnectOptions> = {}, accessText?: string) 
     ...(accessText !== undefined && { credentials: 'rival' }),
   });
   const errors: unknown[] = [];
-  const storeOf = (port: Port, old?: OldRedis) => new LockStore(port, old, (error) => errors.push(error));
+  const storeOf = (port: RedisPort, old?: OldRedis) => new LockStore(port, old, (error) => errors.push(error));
   return {
     world,
     cluster,
@@ -889,29 +888,4 @@ describe('bounds', () => {
     expect([promiseCount, [...world.clock.timers].filter((timer) => !timers.includes(timer))]).toEqual([8, []]);
     expect([cluster.sent('redis-release').length, cluster.holder('job')]).toEqual([1, undefined]);
   });
-});
-
-test('the Redis adapter works with a client from version 0.3 of the SDK', async () => {
-  const { client, storeOf, rival, now } = await open();
-  const port = portOf(client);
-  const store = storeOf({
-    requestTimeoutMs: port.requestTimeoutMs,
-    stopwatch: () => port.stopwatch(),
-    pause: (ms) => port.pause(ms),
-    within: (timeoutMs, promise, onTimeout) => port.within(timeoutMs, promise, onTimeout),
-    expectCommand: () => port.expectCommand(),
-    acquire: (names, value, leaseMs) => port.acquire(names, value, leaseMs),
-    extend: (names, value, token, leaseMs, timeoutMs) => port.extend(names, value, token, leaseMs, timeoutMs),
-    release: (names, value, token) => port.release(names, value, token),
-    get: (name) => port.get(name),
-  });
-  await now(rival.acquire(JOB, 'theirs', null));
-  await now(store.acquire(JOB, VALUE, null));
-  const commands = [
-    store.release(JOB, null),
-    store.acquire(JOB, VALUE, null),
-    store.expire('job', 5000),
-    store.ttl('job'),
-  ];
-  expect(await now(Promise.all(commands))).toEqual([1, true, true, 5000]);
 });

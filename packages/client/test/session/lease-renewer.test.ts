@@ -14,63 +14,57 @@ describe('counting a lease', () => {
     expect(elapsedMs(at(0), at(10, -500))).toBe(10);
   });
 
-  test.each([
-    ['a leader that adds a grace period', true, withGrace],
-    ['a leader of version 0.1, which adds none', false, (leaseMs: number): number => leaseMs],
-  ])(
-    'a lease expires on the client before it does on the server, for any delay and any clock drift that chrony allows (case: %s) (guarantee 7)',
-    (_who, hasGrace, keptMs) => {
-      fc.assert(
-        fc.property(
-          fc.integer({ min: MIN_LEASE_MS, max: 604_800_000 }),
-          // Clock drift of client and leader, in ppm. chrony slews by up to a twelfth.
-          fc.integer({ min: -83_333, max: 83_333 }),
-          fc.integer({ min: -83_333, max: 83_333 }),
-          fc.nat(10_000),
-          (leaseMs, clientPpm, leaderPpm, delayMs) => {
-            const lostAtMs = usableMs(leaseMs, hasGrace) / (1 + clientPpm / 1_000_000);
-            const endedAtMs = delayMs + keptMs(leaseMs) / (1 + leaderPpm / 1_000_000);
-            // The remaining margin lets the client's event loop detect the expiry.
-            expect(endedAtMs - lostAtMs).toBeGreaterThan(90);
-          },
-        ),
-      );
-    },
-  );
+  test('a lease expires on the client before it does on the server, for any delay and any clock drift that chrony allows (guarantee 7)', () => {
+    fc.assert(
+      fc.property(
+        fc.integer({ min: MIN_LEASE_MS, max: 604_800_000 }),
+        // Clock drift of client and leader, in ppm. chrony slews by up to a twelfth.
+        fc.integer({ min: -83_333, max: 83_333 }),
+        fc.integer({ min: -83_333, max: 83_333 }),
+        fc.nat(10_000),
+        (leaseMs, clientPpm, leaderPpm, delayMs) => {
+          const lostAtMs = usableMs(leaseMs) / (1 + clientPpm / 1_000_000);
+          const endedAtMs = delayMs + withGrace(leaseMs) / (1 + leaderPpm / 1_000_000);
+          // The remaining margin lets the client's event loop detect the expiry.
+          expect(endedAtMs - lostAtMs).toBeGreaterThan(90);
+        },
+      ),
+    );
+  });
 });
 
 describe('LeaseRenewer', () => {
   test('the session lease ignores the acknowledgement of an unknown or older renewal', () => {
-    const renewer = new LeaseRenewer(15_000, at(0), true);
+    const renewer = new LeaseRenewer(15_000, at(0));
     const first = renewer.renew(at(5000));
     const second = renewer.renew(at(6000));
-    renewer.acknowledged(99, true);
+    renewer.acknowledged(99);
     expect(renewer.since).toEqual(at(0));
-    renewer.acknowledged(second, true);
-    renewer.acknowledged(first, true);
+    renewer.acknowledged(second);
+    renewer.acknowledged(first);
     expect(renewer.since).toEqual(at(6000));
   });
 
   test('a session is renewed after a third of its TTL, and sooner while a renewal is unacknowledged', () => {
-    const renewer = new LeaseRenewer(15_000, at(0), true);
+    const renewer = new LeaseRenewer(15_000, at(0));
     expect(renewer.dueMs(at(0))).toBe(5000);
     const stamp = renewer.renew(at(5000));
     expect(renewer.dueMs(at(5000))).toBeCloseTo(5000 + 5000 / 3);
-    renewer.acknowledged(stamp, true);
+    renewer.acknowledged(stamp);
     expect(renewer.dueMs(at(6000))).toBe(10_000);
   });
 
   test('the client remembers only a bounded number of unacknowledged session renewals', () => {
-    const renewer = new LeaseRenewer(15_000, at(0), true);
+    const renewer = new LeaseRenewer(15_000, at(0));
     for (let ms = 1; ms <= 1000; ms++) renewer.renew(at(ms));
-    renewer.acknowledged(1, true);
+    renewer.acknowledged(1);
     expect(renewer.since).toEqual(at(0));
-    renewer.acknowledged(1000, true);
+    renewer.acknowledged(1000);
     expect(renewer.since).toEqual(at(1000));
   });
 
   test('an unrenewed session changes from `held` to `suspect` at half of its TTL, and to `lost` shortly before the end', () => {
-    const renewer = new LeaseRenewer(15_000, at(0), true);
+    const renewer = new LeaseRenewer(15_000, at(0));
     expect([7499, 7500, 14_599, 14_600].map((ms) => renewer.state(at(ms)))).toEqual([
       'held',
       'suspect',

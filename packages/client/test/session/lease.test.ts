@@ -7,36 +7,16 @@ import { World } from '../support/world.ts';
 /** The usable part of a 15 s session: the TTL minus 2 % and 100 ms. */
 const USABLE_MS = 15_000 * 0.98 - 100;
 
-describe('if a member that adds no grace period to leases may become leader', () => {
-  /** The TTL that the client assumes for 15 s without a grace period. */
-  const WITHOUT_GRACE_MS = (15_000 * 6) / 7;
-
-  test('the client treats sessions and leases as expired a seventh earlier if any member that could become leader adds no grace period for clock drift', async () => {
-    const world = new World();
-    const cluster = new ScriptedCluster(world);
-    cluster.givesLeaseGrace = false;
-    const client = await connecting(world, cluster, { sessionTtl: '1m' });
-    const locks = [
-      await soon(world, client.acquire('session')),
-      await soon(world, client.acquire('lease', { lease: 15_000 })),
-      await soon(world, client.acquire('maxHold', { maxHold: 15_000 })),
-    ];
-    const remaining = [60_000, 15_000, 15_000].map((ms) => (ms * 6 * 0.98) / 7 - 100);
-    for (const [place, lock] of locks.entries()) expect(lock.remaining).toBeCloseTo(remaining[place] as number, 0);
-  });
-
-  test('the client adjusts its session deadline at the next renewal when the server turns its lease grace period on or off', async () => {
-    const { world, cluster, client } = await connected();
-    const lock = await soon(world, client.acquire('a'));
-    for (const hasGrace of [false, true]) {
-      for (const connection of cluster.connections) connection.push(['lease-grace', hasGrace]);
-      await world.advance(5100);
-      const usableMs = (hasGrace ? 15_000 : WITHOUT_GRACE_MS) * 0.98 - 100;
-      // The last renewal was sent a moment ago.
-      expect(lock.remaining).toBeLessThan(usableMs);
-      expect(lock.remaining).toBeGreaterThan(usableMs - 300);
-    }
-  });
+test('the client relies on 98 % of a session TTL, a `lease` and a `maxHold`, less 100 ms', async () => {
+  const world = new World();
+  const client = await connecting(world, new ScriptedCluster(world), { sessionTtl: '1m' });
+  const locks = [
+    await soon(world, client.acquire('session')),
+    await soon(world, client.acquire('lease', { lease: 15_000 })),
+    await soon(world, client.acquire('maxHold', { maxHold: 15_000 })),
+  ];
+  const remaining = [60_000 * 0.98 - 100, USABLE_MS, USABLE_MS];
+  for (const [place, lock] of locks.entries()) expect(lock.remaining).toBeCloseTo(remaining[place] as number, 0);
 });
 
 describe('the session', () => {

@@ -11,7 +11,7 @@ const ALLOWED_MS = 0.05;
 test.each([10_000, 15_000, 60_000, 3_600_000])(
   'when a session with 100,000 locks expires, all lock signals abort before the server can grant the locks again (TTL %i ms, maximum clock drift) (guarantee 7)',
   (ttlMs) => {
-    const renewer = new LeaseRenewer(ttlMs, { monotonicMs: 0, wallMs: 0 }, true);
+    const renewer = new LeaseRenewer(ttlMs, { monotonicMs: 0, wallMs: 0 });
     renewer.listenerCount = 100_000;
     const lastAbortMs = renewer.remainingMs({ monotonicMs: 0, wallMs: 0 }) + renewer.listenerCount * ABORT_MS;
     // While the leader's clock shows 13 seconds, the client's shows 11.

@@ -1,4 +1,3 @@
-import type { ServerMessage } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
 import { connected, outcome, type Scene, soon } from '../support/setup.ts';
 
@@ -142,19 +141,6 @@ describe('a session keeps its locks when it attaches to the same log', () => {
 
     connection?.push(['reattach', id], ['requests', id, [[1, 'waiting', 1]]]);
     await world.settle();
-    expect(cluster.session.epoch).toBeGreaterThan(1);
-    expect(lock.held).toBe(true);
-  });
-
-  test('on a node of an older version, which omits highestSeq', async () => {
-    const { world, cluster, client } = await connected();
-    const lock = await soon(world, client.acquire('a'));
-    const passOn = cluster.passOn.bind(cluster);
-    const asOldNode = (message: ServerMessage) => (message[0] === 'attached' ? message.slice(0, 6) : message);
-    cluster.passOn = (connection, messages) => passOn(connection, messages.map(asOldNode) as ServerMessage[]);
-
-    cluster.breakConnections();
-    await world.advance(1000);
     expect(cluster.session.epoch).toBeGreaterThan(1);
     expect(lock.held).toBe(true);
   });

@@ -1,6 +1,6 @@
 import { connectFor, type EmbedCall } from '@lockd/client/for-embed';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import type { TargetOptions } from '../../src/api/connect/target.ts';
+import type { ConnectOptions } from '../../src/api/options/connect-options.ts';
 import { ScriptedCluster } from '../support/scripted-cluster.ts';
 import { connected, outcome, type Scene, soon } from '../support/setup.ts';
 import { fixedRandom, World } from '../support/world.ts';
@@ -18,7 +18,7 @@ beforeEach(() => {
 });
 
 /** Connects a client that takes the virtual clock for the real one. */
-async function worker(options: TargetOptions = {}, call: Partial<EmbedCall> = {}): Promise<Scene> {
+async function worker(options: ConnectOptions = {}, call: Partial<EmbedCall> = {}): Promise<Scene> {
   const world = new World();
   const cluster = new ScriptedCluster(world);
   const all = { endpoints: cluster.endpoints, transport: cluster.transport, random: fixedRandom(), ...options };

@@ -15,5 +15,5 @@ test('a client counts its session TTL from its first open, and not from a repeat
   const lock = await soon(world, client.acquire('a'));
   const [, first, repeated] = cluster.sent('open').map(([, , nonce]) => nonce);
   expect(repeated).toBe(first);
-  expect(lock.remaining).toBeCloseTo(usableMs(15_000, true) - (world.clock.nowMs() - firstMs), -2);
+  expect(lock.remaining).toBeCloseTo(usableMs(15_000) - (world.clock.nowMs() - firstMs), -2);
 });

@@ -32,10 +32,8 @@ interface Network {
 export async function livingPeers(members: readonly NamedAddress[], network: Network): Promise<LivingPeer[]> {
   const names = new Map(members.map(([name, address]) => [address, name]));
   const results = [...names].map(async ([address, name]): Promise<LivingPeer[]> => {
-    // Pretend to be another member of the same cluster, because nodes before 0.3.0 answer only members that they know.
-    const [sender = 'recover'] = members.find(([other]) => other !== name) ?? [];
     const result = await new Promise<InquiryResult>((resolve) => {
-      inquire(address, () => helloOf(sender), network, resolve);
+      inquire(address, () => HELLO, network, resolve);
     });
     if (result.type === 'hello')
       return result.hello.identity.clusterId === undefined
@@ -50,14 +48,12 @@ export async function livingPeers(members: readonly NamedAddress[], network: Net
   return (await Promise.all(results)).flat();
 }
 
-function helloOf(name: string): PeerHello {
-  return {
-    version: PEER_PROTOCOL_VERSION,
-    name,
-    identity: { instanceId: 'lockd recover', incarnation: 0, clusterId: undefined },
-    bootstrapHash: undefined,
-    client: undefined,
-    probe: true,
-    software: { software: VERSION, level: LATEST_LEVEL, sinceMs: 0, isEmbedded: false },
-  };
-}
+const HELLO: PeerHello = {
+  version: PEER_PROTOCOL_VERSION,
+  name: 'recover',
+  identity: { instanceId: 'lockd recover', incarnation: 0, clusterId: undefined },
+  bootstrapHash: undefined,
+  client: undefined,
+  probe: true,
+  software: { software: VERSION, level: LATEST_LEVEL, sinceMs: 0, isEmbedded: false },
+};

@@ -25,8 +25,8 @@ export interface RecoverySource {
   readonly table: LockTable;
   /** Client addresses of the members, by name. */
   readonly clientAddresses: ReadonlyMap<string, string>;
-  /** Peer addresses of the members, by name. Always present if read from a backup or a data directory. */
-  readonly peerAddresses?: ReadonlyMap<string, string>;
+  /** Peer addresses of the members, by name. */
+  readonly peerAddresses: ReadonlyMap<string, string>;
 }
 
 /** Thrown if a backup or data directory cannot be used for a recovery. The message is meant for the operator. */

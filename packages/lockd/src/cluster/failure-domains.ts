@@ -2,7 +2,7 @@
 
 /** A member, or an instance that asks to become one, with its failure domain. */
 export interface Located {
-  /** Undefined if none is known, as before version 0.4.0. The instance then counts as the only one in its zone. */
+  /** Undefined if none is known. The instance then counts as the only one in its zone. */
   readonly failureDomain?: string | undefined;
 }
 

@@ -29,7 +29,7 @@ interface HistoryFile extends Numbers {
  * Stores the lock history in `DIR/history`, as numbered files of JSON lines. The files are not synced, and may be
  * deleted at any time. At the size limit, the oldest records of the largest share (see `shareOf`) are removed.
  *
- * Compacted files precede all others. Version 0.3 ignores them, and so sees only the later part of the history.
+ * Compacted files precede all others.
  */
 export class HistoryFiles implements HistoryStore {
   readonly #directory: string;

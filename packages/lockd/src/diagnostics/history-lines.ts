@@ -49,10 +49,7 @@ interface Line {
   readonly name?: string;
   readonly hold?: PastHold;
   readonly span?: Span;
-  /**
-   * A span that has `exceptPrefixes`. It has its own key, because version 0.3 would ignore the prefixes and report the
-   * history as complete.
-   */
+  /** A span that has `exceptPrefixes`. */
   readonly partial?: Span;
   readonly removal?: Removal;
 }

@@ -16,6 +16,7 @@ import type { Session } from '../lock-table/state/session.ts';
 import type { Force } from '../lock-table/state/sink.ts';
 import type { Clock } from '../support/clock.ts';
 import { type EntryTimes, LONG_MS } from '../support/entry-times.ts';
+import { LAST_RELEASE_FLAGS } from '../support/last-release-flags.ts';
 import type { Logger } from '../support/log.ts';
 import {
   beganBy,
@@ -65,11 +66,9 @@ type Budget = Record<Kind, number> & { pendingLength: number };
 /** One node's answer to a history query. `current` is null if the node has not caught up with the leader. */
 export interface NodeHistory extends Records {
   readonly current: readonly HoldInfo[] | null;
-  /** `currentCount` and `index` are absent before 0.4.0. `index` is the last log entry that the node had applied. */
   readonly currentCount?: number;
-  readonly index?: number;
-  /** Whether the node separates key expiries from losses. Absent before 0.5.0. */
-  readonly marksKeyExpiries?: true;
+  /** The last log entry that the node had applied. */
+  readonly index: number;
 }
 
 export interface HistoryDependencies {
@@ -395,7 +394,7 @@ export class History {
     // instead of in neither.
     const now = {
       index: table.index,
-      marksKeyExpiries: true as const,
+      ...LAST_RELEASE_FLAGS.history,
       ...(times.isLive && query.search === undefined ? this.#current(query) : { current: null }),
     };
     if (store === undefined) return { ...now, holds: [], covered: [] };

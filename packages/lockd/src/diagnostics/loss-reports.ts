@@ -16,7 +16,7 @@ const END_REASONS: ReadonlyMap<unknown, EndReason> = new Map([
 export class LossReports {
   readonly #reasons = new WeakMap<LockRequest, EndReason>();
 
-  /** `report` is the unchecked field of a `release` or `close`, in which earlier releases have accepted anything. */
+  /** `report` is the unchecked field of a `release` or `close`. */
   add(session: Session | undefined, report: unknown): void {
     if (session === undefined || !Array.isArray(report)) return;
     for (const loss of report.slice(0, LIMITS.maxLossesPerReport) as unknown[]) {

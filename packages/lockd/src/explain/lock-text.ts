@@ -153,8 +153,7 @@ function excludes(info: NameInfo, { mode, permits = 1 }: BlockedBy): boolean {
   const holder = linkOf(info)?.holder;
   if (holder === undefined) return false;
   if (holder.mode === 'exclusive') return true;
-  // Servers before 0.4.0 do not report the mode.
-  if (mode !== holder.mode) return mode !== undefined;
+  if (mode !== holder.mode) return true;
   // A wait for permits is certain to be blocked only by a sole holder. If there are other holders or reservations, one
   // of them may impose the current limit, which can rise when it leaves.
   const isAlone = info.holderCount === 1 && info.reservationCount === undefined;

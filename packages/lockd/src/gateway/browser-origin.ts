@@ -52,7 +52,7 @@ export function hostProblem(known: KnownOrigins): string | undefined {
 
 /**
  * The host of `url`, an IPv6 address without its brackets. Undefined if `url` is invalid or has no host: some pages
- * send `null` as their origin, and older nodes accepted invalid addresses of members.
+ * send `null` as their origin, and a stored log may have invalid addresses of members.
  */
 function hostIn(url: string): string | undefined {
   if (!URL.canParse(url)) return undefined;

@@ -16,7 +16,7 @@ const MAX_LISTED = 1000;
  * each deadline with the count at which it began.
  *
  * Two rules hold: count `n` is proposed no sooner than `timeOf(n)`, and a deadline with the stamp `n` began no later
- * than `startOf(n)`. Every leader follows these rules, so the table and older versions read the counts correctly.
+ * than `startOf(n)`. Every leader follows these rules, so the table reads the counts correctly.
  */
 export class LogTime {
   readonly #unitMs: number;

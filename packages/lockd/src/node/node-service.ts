@@ -4,7 +4,7 @@ import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
 import type { EmbeddedMembers } from '../cluster/embedded-members.ts';
 import type { HistoryQuery } from '../diagnostics/history-lines.ts';
-import { type Arrival, toArrival } from '../gateway/authentication.ts';
+import type { Arrival } from '../gateway/authentication.ts';
 import type { HttpApi } from '../gateway/http/api.ts';
 import type { Scraper } from '../gateway/http/pages.ts';
 import type { CrashWatch } from '../leases/crash-watch.ts';
@@ -118,14 +118,11 @@ export class NodeService {
     });
   }
 
-  /**
-   * Accepts an open connection of a client. `subprotocol` is what both sides agreed on. A string as `arrival` is short
-   * for `{ refusal }`.
-   */
-  acceptClient(socket: FrameSocket, subprotocol: string, arrival?: Arrival | string): void {
+  /** Accepts an open connection of a client. `subprotocol` is what both sides agreed on. */
+  acceptClient(socket: FrameSocket, subprotocol: string, arrival: Arrival = {}): void {
     const codec = codecFor(subprotocol);
     if (codec !== undefined) {
-      this.#parts.gateway.accept(socket, codec, toArrival(arrival));
+      this.#parts.gateway.accept(socket, codec, arrival);
       return;
     }
     socket.on('error', () => {});

@@ -39,16 +39,15 @@ export type GatewayPayload =
   /**
    * Session renewals for the leader, and their acknowledgements. `renewals` is a flat array of pairs: a session id,
    * then the stamp that identifies the renewal. `noticeIndexes` has, for each pair, the entry that the receiver must
-   * apply before it passes the acknowledgement on. `awaitsNotices` states that the sender does so. Nodes before 0.9.0
-   * omit and ignore both.
+   * apply before it passes the acknowledgement on.
    */
-  | { readonly type: 'renew'; readonly renewals: readonly number[]; readonly awaitsNotices?: true }
-  | { readonly type: 'renewed'; readonly renewals: readonly number[]; readonly noticeIndexes?: readonly number[] }
+  | { readonly type: 'renew'; readonly renewals: readonly number[] }
+  | { readonly type: 'renewed'; readonly renewals: readonly number[]; readonly noticeIndexes: readonly number[] }
   /** Asks the leader for a read index: the log index that must be applied before a read that begins now is answered. */
   | { readonly type: 'read-index'; readonly id: number }
   /**
    * Answer to `read-index`. `index` is undefined if the node is not the leader, and the sender should retry.
-   * `unreached` names sessions that have not reached this leader. Nodes before 0.9.0 omit and ignore it.
+   * `unreached` names sessions that have not reached this leader.
    */
   | {
       readonly type: 'read-answer';

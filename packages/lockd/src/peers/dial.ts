@@ -18,7 +18,7 @@ export const queuedLookup: LookupFunction = oneAtATime(systemLookup);
  * `host:port`.
  */
 export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
-  // The log may have invalid addresses from older nodes, which did not validate them. As a URL, `db?1:7201` would
+  // A stored log may have invalid addresses, which its writer did not validate. As a URL, `db?1:7201` would
   // connect to port 80 of `db`.
   const problem = hostPortProblem(address);
   if (problem !== undefined) throw new SyntaxError(problem);

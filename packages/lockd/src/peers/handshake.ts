@@ -2,6 +2,7 @@ import { printable } from '@lockd/client/protocol';
 import type { PeerIdentity, RecoveryStanding, Standing } from '@lockd/raft/node';
 import { clientUrlProblem, hostPortProblem } from '../config/addresses.ts';
 import { isNodeName } from '../config/config.ts';
+import { LAST_RELEASE_FLAGS } from '../support/last-release-flags.ts';
 import { VERSION } from '../support/version.ts';
 import { type NodeVersion, nodeVersionIn } from './node-version.ts';
 
@@ -29,14 +30,9 @@ export interface PeerHello {
   readonly peer?: string | undefined;
   /** The members that the sender knows, with their peer addresses. A new node may know only a few of them. */
   readonly members?: Readonly<Record<string, string>> | undefined;
-  /**
-   * Whether the sender, as leader, expires a lease only after a grace period of one sixth of its length. Undefined from
-   * older versions, which do not.
-   */
-  readonly leaseGrace?: boolean | undefined;
   /** Whether the sender is only checking that the receiver is running. It closes the connection after the handshake. */
   readonly probe: boolean;
-  /** Name of the node that the sender dialed. Undefined if the sender accepted the connection, and from older nodes. */
+  /** Name of the node that the sender dialed. Undefined if the sender accepted the connection. */
   readonly to?: string | undefined;
   /** Version of the program that the sender runs. */
   readonly software: NodeVersion;
@@ -45,12 +41,9 @@ export interface PeerHello {
    * the member at its address.
    */
   readonly isApart?: boolean | undefined;
-  /**
-   * The facts that decide which of two conflicting clusters stops. Undefined from a node without data, and before
-   * 0.3.0.
-   */
+  /** The facts that decide which of two conflicting clusters stops. Undefined from a node without data. */
   readonly standing?: Standing | undefined;
-  /** Names in the sender's `--initial-cluster`. Undefined from versions before 0.3.0. */
+  /** Names in the sender's `--initial-cluster`. */
   readonly initialCluster?: readonly string[] | undefined;
 }
 
@@ -76,7 +69,7 @@ export function encodeText(frame: LinkText): string {
     client: hello.client ?? null,
     peer: hello.peer ?? null,
     members: hello.members ?? null,
-    leaseGrace: hello.leaseGrace ?? null,
+    ...LAST_RELEASE_FLAGS.hello,
     probe: hello.probe,
     to: hello.to ?? null,
     software: hello.software,
@@ -109,7 +102,6 @@ export function decodeText(json: string): LinkText | undefined {
     client,
     peer,
     members,
-    leaseGrace,
     probe,
     to,
     software,
@@ -152,7 +144,6 @@ export function decodeText(json: string): LinkText | undefined {
       client: isAddress(client, clientUrlProblem) ? client : undefined,
       peer: isAddress(peer, hostPortProblem) ? peer : undefined,
       members: membersIn(members),
-      leaseGrace: leaseGrace === true ? true : undefined,
       probe: probe === true,
       to: typeof to === 'string' ? to.slice(0, 255) : undefined,
       software: nodeVersionIn(software),
@@ -171,9 +162,7 @@ function membersIn(value: unknown): Readonly<Record<string, string>> | undefined
   );
 }
 
-/**
- * Validates an address in a handshake. Older nodes do not validate their own, so invalid ones are treated as absent.
- */
+/** An invalid address in a handshake is treated as absent. */
 function isAddress(value: unknown, problemOf: (text: string) => string | undefined): value is string {
   return typeof value === 'string' && value.length <= ADDRESS_LENGTH_MAX && problemOf(value) === undefined;
 }
@@ -188,11 +177,11 @@ function namesIn(value: unknown, max: number): readonly string[] | undefined {
 /** Parses the `standing` field of a handshake. Returns undefined if it is missing or invalid. */
 function standingIn(value: unknown): Standing | undefined {
   const { voters, hasLeader, commitIndex, recovery } = (value ?? {}) as Record<string, unknown>;
-  if (!Number.isSafeInteger(voters) || typeof hasLeader !== 'boolean') return undefined;
+  if (![voters, commitIndex].every(Number.isSafeInteger) || typeof hasLeader !== 'boolean') return undefined;
   return {
     voters: voters as number,
     hasLeader,
-    commitIndex: Number.isSafeInteger(commitIndex) ? (commitIndex as number) : undefined,
+    commitIndex: commitIndex as number,
     recovery: recoveryIn(recovery),
   };
 }

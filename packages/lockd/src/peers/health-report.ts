@@ -12,7 +12,6 @@ export interface HealthReport {
   readonly refusedCount: number;
   /** Null if the node has no access file. */
   readonly accessFileHash: string | null;
-  /** This and the following fields are absent before 0.5.0. */
   readonly syncMs?: number | undefined;
   readonly eventLoopDelayMs?: number | undefined;
   readonly polls?: PollCounts | undefined;

@@ -5,7 +5,7 @@ import { PeerLink } from './peer-link.ts';
 
 /**
  * The `PeerHello.to` value that requests only the receiver's handshake. No node has this name, so the receiver answers
- * and keeps no connection. Versions before 0.3.0 answer only if the sender has the name of one of their peers.
+ * and keeps no connection.
  */
 export const INQUIRY = '';
 

@@ -14,34 +14,29 @@ export interface NodeVersion {
    * cluster level is then raised only when an operator asks for it.
    */
   readonly isEmbedded: boolean;
-  /** Bytes of heap that the node allows the lock table to use. Absent before 0.3. */
+  /** Bytes of heap that the node allows the lock table to use. */
   readonly tableBudgetBytes?: number | undefined;
   /** Set if the node runs with `--autopilot`. */
   readonly hasAutopilot?: true | undefined;
-  /** `machine` or `zone/machine` of an embedded instance. Absent before 0.4. */
+  /** `machine` or `zone/machine` of an embedded instance. */
   readonly failureDomain?: string | undefined;
   /** Set if an embedded instance has `minVoters: 3`. */
   readonly keepsVoters?: true | undefined;
 }
 
-/** The version that is assumed for nodes that advertise none. */
-export const FIRST_RELEASE: NodeVersion = {
-  software: '0.1.0',
-  level: FIRST_LEVEL,
-  sinceMs: 0,
-  isEmbedded: false,
-};
+/** Stands for a missing or invalid version. It supports no level, so such a peer is refused. */
+const UNKNOWN: NodeVersion = { software: '(unknown version)', level: 0, sinceMs: 0, isEmbedded: false };
 
 const SOFTWARE_LENGTH_MAX = 64;
 const FAILURE_DOMAIN_LENGTH_MAX = 512;
 
-/** Parses the version information in a peer's handshake. Returns FIRST_RELEASE if it is missing or invalid. */
+/** Parses the version information in a peer's handshake. */
 export function nodeVersionIn(value: unknown): NodeVersion {
-  if (typeof value !== 'object' || value === null) return FIRST_RELEASE;
+  if (typeof value !== 'object' || value === null) return UNKNOWN;
   const { software, level, sinceMs, isEmbedded, tableBudgetBytes, hasAutopilot, failureDomain, keepsVoters } =
     value as Partial<Record<keyof NodeVersion, unknown>>;
   const isKnown = Number.isSafeInteger(level) && (level as number) >= FIRST_LEVEL && Number.isFinite(sinceMs);
-  if (!isKnown || typeof software !== 'string') return FIRST_RELEASE;
+  if (!isKnown || typeof software !== 'string') return UNKNOWN;
   return {
     software: software.slice(0, SOFTWARE_LENGTH_MAX),
     level: level as number,

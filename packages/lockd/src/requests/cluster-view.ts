@@ -1,5 +1,5 @@
 import type { Member } from '@lockd/client/protocol';
-import { membersOf, type NodeId, type RaftStatus, votersOf } from '@lockd/raft';
+import { type NodeId, type RaftStatus, votersOf } from '@lockd/raft';
 
 /** Name and address of the leader, as sent to clients. */
 export interface LeaderAddress {
@@ -10,14 +10,7 @@ export interface LeaderAddress {
 
 export interface ClusterViewDependencies {
   clientAddressOf(node: NodeId): string | undefined;
-  /** Whether the member, as leader, waits an extra sixth of a lease's length before it expires the lease. */
-  givesLeaseGrace(node: NodeId): boolean;
-  broadcast(
-    message:
-      | readonly ['leader', LeaderAddress | null]
-      | readonly ['members', readonly Member[]]
-      | readonly ['lease-grace', boolean],
-  ): void;
+  broadcast(message: readonly ['leader', LeaderAddress | null] | readonly ['members', readonly Member[]]): void;
 }
 
 /** The cluster as clients see it. Remembers what was last sent to them. */
@@ -27,7 +20,6 @@ export class ClusterView {
   #leader: NodeId | undefined;
   #leaderShown = '';
   #membersShown = '';
-  #graceShown = false;
 
   constructor(status: RaftStatus, dependencies: ClusterViewDependencies) {
     this.#status = status;
@@ -41,7 +33,7 @@ export class ClusterView {
     this.#broadcastChanges();
   }
 
-  /** Called when the addresses or capabilities that members advertise may have changed. */
+  /** Called when the addresses that members advertise may have changed. */
   peersChanged(): void {
     this.#broadcastChanges();
   }
@@ -64,15 +56,6 @@ export class ClusterView {
     ];
   }
 
-  /**
-   * Whether every member would, as leader, add a grace period before it expires a lease. All must, because clients rely
-   * on a lease across leader changes.
-   */
-  hasLeaseGrace(): boolean {
-    const members = membersOf(this.#status.configuration);
-    return members.length > 0 && members.every((member) => this.#dependencies.givesLeaseGrace(member));
-  }
-
   #clientAddress(node: NodeId): string | null {
     return this.#dependencies.clientAddressOf(node) ?? null;
   }
@@ -89,11 +72,6 @@ export class ClusterView {
     if (membersText !== this.#membersShown) {
       this.#membersShown = membersText;
       this.#dependencies.broadcast(['members', members]);
-    }
-    const hasLeaseGrace = this.hasLeaseGrace();
-    if (hasLeaseGrace !== this.#graceShown) {
-      this.#graceShown = hasLeaseGrace;
-      this.#dependencies.broadcast(['lease-grace', hasLeaseGrace]);
     }
   }
 }

@@ -204,7 +204,7 @@ export class RecordAdmission {
     return refusal;
   }
 
-  /** A `cronJob` can have a tick's key too. A schedule of 0.4 sets no metadata, and is recognized by its records. */
+  /** A `cronJob` can have a tick's key too. An acquire without metadata is recognized by the name's records. */
   #isTick(command: Command, name: string): boolean {
     // `lockd release --fail-tick` writes `failed` as a job, and must work for as long as ticks run.
     const type = tickRecordType(jobKeyOf(command));

@@ -33,7 +33,7 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }));
 function headerOf(content: Uint8Array): BackupHeader {
   const hash = new ContentHash();
   hash.update(content);
-  const about = { clusterId: 'c', index: 7, term: 2, madeMs: 5, node: 'n1', version: '0.2.0' };
+  const about = { clusterId: 'c', index: 7, term: 2, madeMs: 5, node: 'n1', version: '1.2.3' };
   return { ...about, byteLength: content.length, contentHash: hash.value() };
 }
 

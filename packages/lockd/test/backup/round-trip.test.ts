@@ -194,7 +194,7 @@ test('countdown latches survive backup and recovery even if their total size exc
   expect(rehearseRecovery(fixture.table)).toMatchObject({ completions: 4 });
 });
 
-test('a backup that still contains session secrets, as version 0.2 wrote it, can be recovered', async () => {
+test('a backup of format 2, which contains session secrets, can be recovered', async () => {
   const fixture = new TableFixture(undefined, 2);
   fixture.open('a secret').acquire('job', 0, { minHoldMs: 5000 });
   const { header, download } = await snapshotOf(fixture.table, 1000);

@@ -5,14 +5,13 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@lockd/client';
 import { levelStorage } from '@lockd/raft/node';
-import { freePorts, LOCKD_BIN, LockdProcess, oldestAndNewest, Release, releasesSince, WAIT_MS } from '@lockd/testkit';
+import { freePorts, LOCKD_BIN, LockdProcess, Release, WAIT_MS } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import { logDirectory } from '../../src/storage/data-directory.ts';
 import { realClock } from '../../src/support/clock.ts';
 
 /**
- * Written by 0.15.0: n1 joined a cluster that had run one job, became its only voter, and was killed. The cluster is at
- * level 1, from which a rollback to every release is possible.
+ * n1 joined a cluster that had run one job, became its only voter, and was killed. The cluster is at level 1.
  */
 const FIXTURE = fileURLToPath(new URL('fixtures/admitted.tar.gz', import.meta.url));
 
@@ -38,26 +37,23 @@ async function expectToServe(bin: string, dataDir: string): Promise<void> {
   }
 }
 
-test.for(oldestAndNewest(releasesSince('0.1.0')))(
-  'a directory whose hard state has an admission serves before, during and after a rollback to %s',
-  async (version) => {
-    const release = new Release(version);
-    const folder = mkdtempSync(join(tmpdir(), 'lockd-admitted-'));
-    onTestFinished(() => {
-      release.remove();
-      rmSync(folder, { recursive: true, force: true });
-    });
-    execFileSync('tar', ['-xzf', FIXTURE, '-C', folder]);
-    const dataDir = join(folder, 'n1');
-    const { admission, term } = await storedHardState(dataDir);
-    expect(admission).toEqual({ term: 2, index: expect.any(Number) });
+test('a directory whose hard state has an admission serves before, during and after a rollback to the last release', async () => {
+  const release = new Release();
+  const folder = mkdtempSync(join(tmpdir(), 'lockd-admitted-'));
+  onTestFinished(() => {
+    release.remove();
+    rmSync(folder, { recursive: true, force: true });
+  });
+  execFileSync('tar', ['-xzf', FIXTURE, '-C', folder]);
+  const dataDir = join(folder, 'n1');
+  const { admission, term } = await storedHardState(dataDir);
+  expect(admission).toEqual({ term: 2, index: expect.any(Number) });
 
-    // The election rewrites the record, so the release reads what the current code writes.
-    await expectToServe(LOCKD_BIN, dataDir);
-    const rewritten = await storedHardState(dataDir);
-    expect(rewritten.term).toBeGreaterThan(term);
-    expect(rewritten.admission).toEqual(admission);
-    await expectToServe(release.bin, dataDir);
-    await expectToServe(LOCKD_BIN, dataDir);
-  },
-);
+  // The election rewrites the record, so the release reads what the current code writes.
+  await expectToServe(LOCKD_BIN, dataDir);
+  const rewritten = await storedHardState(dataDir);
+  expect(rewritten.term).toBeGreaterThan(term);
+  expect(rewritten.admission).toEqual(admission);
+  await expectToServe(release.bin, dataDir);
+  await expectToServe(LOCKD_BIN, dataDir);
+});

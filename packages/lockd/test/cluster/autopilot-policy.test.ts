@@ -229,7 +229,7 @@ describe('a standalone cluster that lists A, B and C or c', () => {
 
 test('instances that wait to join count toward the limit of 32 members', () => {
   const crashed = members(Array.from({ length: 31 }, (_, at) => `x${at}:silent`).join(' '));
-  const applicant = { name: nodeId('z') };
+  const applicant = { name: nodeId('z'), startedMs: 0 };
   expect([[], applying('y')].map((ahead) => hasRoomFor(applicant, ahead, crashed))).toEqual([true, false]);
 });
 

@@ -80,7 +80,7 @@ function leaderOf(names: string, peers: Record<string, Peer> = {}) {
 /** Returns the join or leave request of an instance that has no data. */
 function request(name: string, more: Partial<MembershipRequest> = {}): MembershipRequest {
   const addresses = { peer: `${name}:7100`, client: `wss://${name}:7101` };
-  return { name: nodeId(name), ...addresses, level: 3, directory: undefined, lastIndex: 0, ...more };
+  return { name: nodeId(name), ...addresses, level: 3, directory: undefined, lastIndex: 0, startedMs: 0, ...more };
 }
 
 describe("the leader's view of the members", () => {

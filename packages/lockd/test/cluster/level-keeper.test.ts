@@ -25,7 +25,7 @@ function raisedLevelAfter(
   other: Partial<NodeVersion> & { readonly laterMs?: number } = {},
 ): number | undefined {
   const clock = new FakeClock();
-  const own = { software: '0.2.0', level, sinceMs: clock.wallMs(), isEmbedded: false };
+  const own = { software: 'test', level, sinceMs: clock.wallMs(), isEmbedded: false };
   let proposed: Uint8Array | undefined;
   const keeper = new LevelKeeper({
     self: 'n1' as NodeId,
@@ -57,7 +57,7 @@ function raisedLevelAfter(
 
 const risesAfter = (...given: Parameters<typeof raisedLevelAfter>): boolean => raisedLevelAfter(...given) !== undefined;
 
-test('the feature level of a cluster created by 0.1 is raised only a day after the upgrade, even if the cluster is unused', () => {
+test('the feature level of a cluster whose log began at entry 1 is raised only a day after the upgrade, even if the cluster is unused', () => {
   expect(risesAfter(DAY_MS - 1, 11)).toBe(false);
   expect(risesAfter(DAY_MS, 11)).toBe(true);
 });
@@ -98,7 +98,7 @@ test.each([
   'while a new cluster raises its feature level, client commands are delayed for a limited time (%s)',
   (_, ms, connects) => {
     const clock = new FakeClock();
-    const own = { software: '0.3.0', level: LATEST_LEVEL, sinceMs: clock.wallMs(), isEmbedded: false };
+    const own = { software: 'test', level: LATEST_LEVEL, sinceMs: clock.wallMs(), isEmbedded: false };
     const configuration = { voters: ['n1', 'n2'], outgoing: [], learners: [], learnersNext: [] };
     const status = { role: 'leader', isReady: true, appliedIndex: FIRST_INDEX_MIN, lastIndex: FIRST_INDEX_MIN };
     let [format, isConnected] = [1, false];
@@ -134,7 +134,7 @@ describe('a leader that supports level 3, a day after the upgrade', () => {
   /** `othersLevel` is undefined if the other members are disconnected. */
   function leaderOf(voters: string[], level: number, othersLevel: number | undefined) {
     const clock = new FakeClock();
-    const own = { software: '0.3.0', level: 3, sinceMs: clock.wallMs() - DAY_MS, isEmbedded: false };
+    const own = { software: 'test', level: 3, sinceMs: clock.wallMs() - DAY_MS, isEmbedded: false };
     const table = new LockTable();
     if (level > 1) table.raiseLevel(level, FIRST_INDEX_MIN, 1);
     const configuration = { voters, outgoing: [], learners: [], learnersNext: [] };
@@ -149,7 +149,7 @@ describe('a leader that supports level 3, a day after the upgrade', () => {
       isConfigurationConfirmed: () => voters.includes('n1'),
       formatInUse: () => Math.max(level, ...proposed),
     };
-    const other = othersLevel === undefined ? undefined : { ...own, software: '0.2.0', level: othersLevel };
+    const other = othersLevel === undefined ? undefined : { ...own, software: 'test', level: othersLevel };
     const levels = new LevelKeeper({
       ...{ self: 'n1' as NodeId, own, clock, log: silentLogger, table, firstIndexMin: FIRST_INDEX_MIN, driver },
       transport: { versionOf: () => other },

@@ -66,7 +66,7 @@ describe('the recorded time of an upgrade', () => {
     try {
       expect(await upgradedSince(directory, 2, 5, 1000)).toBe(1000);
       expect(await upgradedSince(directory, 2, 6, 2000)).toBe(1000);
-      // The third argument counts the node's starts. Skipping 7 simulates one start by an older lockd version, which
+      // The third argument counts the node's starts. Skipping 7 simulates one start by a program of a lower level, which
       // does not write upgraded.json.
       expect(await upgradedSince(directory, 2, 8, 3000)).toBe(3000);
       expect(await upgradedSince(directory, 3, 9, 4000)).toBe(4000);

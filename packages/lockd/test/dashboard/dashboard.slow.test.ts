@@ -6,9 +6,8 @@ import os from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type LockClient } from '@lockd/client';
 import { until } from '@lockd/testkit';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { LockNode } from '../../src/node/lock-node.ts';
-import { Queries } from '../../src/requests/queries.ts';
 import { sleep as sleepOn } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { StoppableClock } from '../support/stoppable-clock.ts';
@@ -164,20 +163,6 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await first.getByText('import.js').waitFor();
     await page.getByRole('button', { name: 'Waiting' }).click();
     await first.getByText('server.js').waitFor();
-  });
-
-  test('the dashboard falls back to a prefix search, with a note, if the node is too old for a substring search', async () => {
-    // Like a node of version 0.3, which ignores the fields that it does not know.
-    // oxlint-disable-next-line typescript/unbound-method -- it is called with its instance
-    const list = Queries.prototype.list;
-    const old = vi.spyOn(Queries.prototype, 'list').mockImplementation(function (this: Queries, responder, message) {
-      list.call(this, responder, message.slice(0, 5) as unknown as typeof message);
-    });
-    onTestFinished(() => old.mockRestore());
-    const { page } = await signIn('locks/stock');
-    await page.getByText('it searches only by prefix').waitFor();
-    await page.getByRole('link', { name: HOT }).waitFor();
-    expect(await page.getByRole('button', { name: 'Waiting' }).count()).toBe(0);
   });
 
   test('the dashboard lists the session with the most locks first', async () => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type LockClient } from '@lockd/client';
 import { HOLD_METADATA, noteKey } from '@lockd/client/protocol';
-import { freePorts, jsonLines, LockdProcess, Release, until } from '@lockd/testkit';
+import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { LockNode } from '../../src/node/lock-node.ts';
 import { realClock } from '../../src/support/clock.ts';
@@ -214,39 +214,5 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     expect((await runMain('schedules', 'forget', 'billing/reminders', ...access)).stderr).toContain(
       'lacks the right "use"',
     );
-  });
-
-  test('with a 0.4.0 node, the SDK, the CLI and the tab name the version that they need, and stay connected', async ({
-    onTestFinished,
-  }) => {
-    const release = new Release('0.4.0');
-    const [address = '', peer = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-    const flags = ['--listen-client', address, '--listen-peer', peer, '--initial-cluster', `n1=${peer}`, '-o', 'json'];
-    const old = new LockdProcess(
-      ['start', '--name', 'n1', '--data-dir', join(directory, 'old'), ...flags],
-      {},
-      { bin: release.bin },
-    );
-    onTestFinished(() => old.stop().then(() => release.remove()));
-    await using own = await connect({ endpoints: [address], connectTimeout: '60s' });
-    let disconnects = 0;
-    own.on('disconnected', () => disconnects++);
-    await expect(own.listSchedules()).rejects.toMatchObject({ code: 'LOCKD_UNSUPPORTED' });
-    expect([await own.list(), disconnects]).toEqual([[], 0]);
-    expect(await runMain('schedules', '--check', '--endpoints', address)).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining('0.5.0'),
-    });
-
-    const command = new LockdProcess(['dashboard', '--endpoints', address, '-o', 'json']);
-    onTestFinished(async () => {
-      await command.stop();
-    });
-    const { url, key } = await command.until('its address', () => jsonLines(command.stdout)[0]);
-    const { page } = await browser.open({ clientUrl: String(url) }, { view: 'schedules' });
-    await page.locator('input').fill(String(key));
-    await page.keyboard.press('Enter');
-    await page.getByText('needs lockd 0.5.0').waitFor();
-    expect(await page.getByRole('alert').count()).toBe(0);
   });
 });

@@ -55,7 +55,7 @@ export function setUp(store?: HistoryStore, startMs = 0, level = LATEST_LEVEL) {
     table.apply(command, index, 1, sink);
     return index;
   };
-  const peers = { sendApp: () => false, versionOf: () => undefined };
+  const peers = { sendApp: () => false };
   const histories = new ClusterHistory({ self: nodeId('n1'), clock, own: activity.history, peers });
   const history = (name: string, limit = 200, more: Partial<HistoryQuery> = {}) =>
     histories.collect([], { name, since: 0, until: 2 * START_MS, limit, ...more });

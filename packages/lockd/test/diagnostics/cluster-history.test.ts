@@ -39,13 +39,13 @@ function setUp(own: object, other: object) {
       self,
       clock,
       own: { read },
-      peers: { sendApp, versionOf: () => ({ level: 2, tableBudgetBytes: 1 }) },
+      peers: { sendApp },
     });
   });
   return { reads, collect: async (query = QUERY) => members[0]?.collect(['n1'], query) };
 }
 
-test('a member answers a search with a bounded number of rows, even at a low cluster level', async () => {
+test('a member answers a search with a bounded number of rows', async () => {
   const { collect, reads } = setUp({}, {});
   expect(await collect({ ...LOSSES, limit: 1e9 })).toMatchObject({ nodes: ['n0', 'n1'] });
   expect(reads[1]).toHaveBeenCalledWith({ ...LOSSES, limit: LIMITS.maxRowsPerReport });
@@ -86,15 +86,4 @@ test('shared holds overlap each other, but not the exclusive holds around them',
     '200-300',
     '100-200',
   ]);
-});
-
-test('of the losses that 0.4 lists, only key expiries in a period that a later version covers are dropped', async () => {
-  const expiry = { isKeyed: true, cause: 'lease-expired', until: 200 };
-  const holds = [{}, { isKeyed: false }, { cause: 'stolen' }, { until: 600 }].map((more, token) =>
-    hold(token, { ...expiry, ...more }),
-  );
-  const history = await setUp({ marksKeyExpiries: true, covered: [{ since: 0, until: 500 }] }, { holds }).collect(
-    LOSSES,
-  );
-  expect(history?.holds.map(({ token }) => token)).toEqual([3, 2, 1]);
 });

@@ -6,7 +6,6 @@ import { describe, expect, test } from 'vitest';
 import { ClusterHistory } from '../../src/diagnostics/cluster-history.ts';
 import type { NodeHistory } from '../../src/diagnostics/history.ts';
 import { HistoryFiles } from '../../src/diagnostics/history-files.ts';
-import type { HistoryQuery } from '../../src/diagnostics/history-lines.ts';
 import { OP, OPEN_FLAG } from '../../src/lock-table/commands/definitions.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { options } from '../lock-table/table-fixture.ts';
@@ -174,14 +173,13 @@ describe('the merged history of two nodes', () => {
   const hold = (token: number, since: number, until = 0): PastHold =>
     ({ session: token, handle: 1, token, mode: 'exclusive', since, until, cause: 'released' }) as PastHold;
   const current = (token: number) => [{ ...hold(token, 0), until: undefined }];
-  const merge = (own: Partial<NodeHistory>, other: Partial<NodeHistory>, more: Partial<HistoryQuery> = {}) => {
-    const empty = { holds: [], covered: [], current: [] };
+  const merge = (own: Partial<NodeHistory>, other: Partial<NodeHistory>) => {
+    const empty = { holds: [], covered: [], current: [], index: 0 };
     const histories: ClusterHistory = new ClusterHistory({
       self: nodeId('n1'),
       clock: new FakeClock(),
       own: { read: async () => ({ ...empty, ...own }) },
       peers: {
-        versionOf: () => ({ level: 3, tableBudgetBytes: 1 }),
         sendApp(peer, payload) {
           const answer = { ...payload, type: 'history-answer', json: JSON.stringify({ ...empty, ...other }) };
           queueMicrotask(() => histories.onPayload(peer, answer as never));
@@ -189,7 +187,7 @@ describe('the merged history of two nodes', () => {
         },
       },
     });
-    return histories.collect(['n2'], { name: 'a', since: 0, until: 9999, limit: 9, ...more });
+    return histories.collect(['n2'], { name: 'a', since: 0, until: 9999, limit: 9 });
   };
 
   test('the history merged from two nodes omits a current holder that only the lagging node lists', async () => {
@@ -200,19 +198,6 @@ describe('the merged history of two nodes', () => {
   test('the history merged from two nodes shows no overlapping exclusive holders although their clocks differ', async () => {
     const found = await merge({ holds: [hold(5, 0, 2000)] }, { holds: [hold(9, 1900, 4000)] });
     expect(found?.holds).toMatchObject([{ since: 2000 }, { until: 2000 }]);
-  });
-
-  test('a search for losses omits the key expiries of version 0.4, unless no later version has recorded their time', async () => {
-    const expiry = (until: number): PastHold => ({ ...hold(until, 0, until), cause: 'lease-expired', isKeyed: true });
-    const own = { marksKeyExpiries: true, holds: [expiry(200)], covered: [{ since: 100, until: 9999 }] } as const;
-    const old = { index: 5, holds: [400, 300, 200, 50].map(expiry) };
-    const found = await merge(own, old, { search: { isLostOnly: true } });
-    expect(found?.holds.map(({ token }) => token)).toEqual([200, 50]);
-  });
-
-  test('a history search reports a node of version 0.3, which cannot search, as missing', async () => {
-    const found = await merge({ index: 5 }, { holds: [hold(9, 0, 1)] }, { search: { isLostOnly: true } });
-    expect(found).toMatchObject({ holds: [], missingNodes: ['n2'] });
   });
 });
 
@@ -251,8 +236,7 @@ describe('a busy credential', () => {
     expect(await fixture.holds('billing/payout')).toHaveLength(1);
     expect(await gapsOf(fixture, 'billing/payout')).toEqual([]);
     expect(await gapsOf(fixture, 'search/2050')).toHaveLength(1);
-    // Version 0.3 ignores `exceptPrefixes`, so it would read a `span` line with that field as a period without missing
-    // records.
+    // In a stored file, a `span` line stands for a period without missing records.
     expect(readFileSync(join(path, 'history', '0000000001.jsonl'), 'utf8')).not.toMatch(/^{"span".*exceptPrefixes/m);
   });
 
@@ -287,7 +271,7 @@ describe('a busy credential', () => {
   });
 });
 
-test('a lock history file written by version 0.3 can be queried by name and by prefix', async () => {
+test('a stored history file of format 3 can be queried by name and by prefix', async () => {
   const path = directory();
   mkdirSync(join(path, 'history'));
   writeFileSync(
@@ -305,7 +289,7 @@ test('a lock history file written by version 0.3 can be queried by name and by p
   });
 });
 
-test('compacted lock history files written by version 0.4 can be queried, and report a gap only for the removed entries', async () => {
+test('stored, compacted history files of format 3 can be queried, and report a gap only for the removed entries', async () => {
   const path = directory();
   cpSync(new URL('fixtures/history-0.4', import.meta.url), join(path, 'history'), { recursive: true });
   const { history } = node(undefined, new HistoryFiles(path));

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect, type LockClient } from '@lockd/client';
-import { LockdProcess, neighbouringPorts, Release, until, upgradesSince, within } from '@lockd/testkit';
+import { LAST_RELEASE, LockdProcess, neighbouringPorts, Release, until, within } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { InstanceStatus } from '../../src/index.ts';
 import { VERSION } from '../../src/support/version.ts';
@@ -286,49 +286,47 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectSecondHeld();
   });
 
-  test.for(upgradesSince('0.3.0'))(
-    'an embedded cluster keeps a lock through an upgrade from %s and a rollback, both with new disks and with kept disks',
-    async (earlier) => {
-      const release = new Release(earlier);
-      onTestFinished(() => release.remove());
-      const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
-      let pods: Pod[] = await createCluster(released);
-      const { clusterId } = await statusOf(pods[0]!);
-      const expectHeld = await hold();
-      const expectVersion = async (version: string): Promise<void> => {
+  test('an embedded cluster keeps a lock through an upgrade from the last release and a rollback, both with new disks and with kept disks', async () => {
+    const earlier = LAST_RELEASE.version;
+    const release = new Release();
+    onTestFinished(() => release.remove());
+    const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
+    let pods: Pod[] = await createCluster(released);
+    const { clusterId } = await statusOf(pods[0]!);
+    const expectHeld = await hold();
+    const expectVersion = async (version: string): Promise<void> => {
+      await untilVoters(pods);
+      for (const pod of pods) expect(await statusOf(pod)).toMatchObject({ clusterId, node: { version } });
+    };
+    for (const [version, options] of [
+      [VERSION, {}],
+      [earlier, released],
+    ] as const) {
+      pods = await deploy(pods, options);
+      await expectVersion(version);
+    }
+    for (const [version, options] of [
+      [VERSION, {}],
+      [earlier, released],
+    ] as const) {
+      for (const [at, pod] of pods.entries()) {
+        // The second instance crashes, so that the other version opens its log.
+        await (at === 1 ? kill(pod) : close(pod));
+        unpublish(pod.host);
+        pods[at] = await start({ ...options, dataDir: pod.dataDir });
+        await expectReady(pods[at]);
         await untilVoters(pods);
-        for (const pod of pods) expect(await statusOf(pod)).toMatchObject({ clusterId, node: { version } });
-      };
-      for (const [version, options] of [
-        [VERSION, {}],
-        [earlier, released],
-      ] as const) {
-        pods = await deploy(pods, options);
-        await expectVersion(version);
+        await expectGrant(pods[at]);
       }
-      for (const [version, options] of [
-        [VERSION, {}],
-        [earlier, released],
-      ] as const) {
-        for (const [at, pod] of pods.entries()) {
-          // The second instance crashes, so that the other version opens its log.
-          await (at === 1 ? kill(pod) : close(pod));
-          unpublish(pod.host);
-          pods[at] = await start({ ...options, dataDir: pod.dataDir });
-          await expectReady(pods[at]);
-          await untilVoters(pods);
-          await expectGrant(pods[at]);
-        }
-        await expectVersion(version);
-      }
-      await expectHeld();
-    },
-  );
+      await expectVersion(version);
+    }
+    await expectHeld();
+  });
 
-  test('a deploy from 0.5.0 to minVoters: 3 and back keeps a lock, and in between any two of three instances grant', {
+  test('a deploy from the last release to minVoters: 3 and back keeps a lock, and in between any two of three instances grant', {
     tags: 'full',
   }, async () => {
-    const release = new Release('0.5.0');
+    const release = new Release();
     onTestFinished(() => release.remove());
     const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
     const pods: Pod[] = await createCluster(released);
@@ -410,10 +408,10 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectGrant(copy);
   });
 
-  test('a restored only voter does not start beside a 0.4.0 learner with a newer log, and its advice recovers from that log', {
+  test('a restored only voter does not start beside a learner of the last release with a newer log, and its advice recovers from that log', {
     tags: 'full',
   }, async () => {
-    const release = new Release('0.4.0');
+    const release = new Release();
     onTestFinished(() => release.remove());
     const first = await start();
     await first.call('init');

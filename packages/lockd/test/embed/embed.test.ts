@@ -197,14 +197,14 @@ test('a logger gets each warning once, with only its code, until its last client
   const warnings = processWarnings();
   const log = recordingLogger();
   instance.stop = async () => warnOnce('LOCKD_HANDOVER_FAILED', 'while closing');
-  const [first, second] = [await open({ log, ...{ zone: 'a' } }), await open({ log })];
+  const [first, second] = [await open({ log, ...{ colour: 'a' } }), await open({ log })];
   warnOnce('LOCKD_INVALID', 'with two clients');
   await first.close();
   await first.close();
   await second.close();
   warnOnce('LOCKD_INVALID', 'afterwards');
   expect(log.warn.mock.calls).toEqual([
-    [warnings[0], { code: 'LOCKD_IGNORED_OPTION' }],
+    [expect.stringContaining('`colour`'), { code: 'LOCKD_INVALID' }],
     ['with two clients', { code: 'LOCKD_INVALID' }],
     ['while closing', { code: 'LOCKD_HANDOVER_FAILED' }],
   ]);

@@ -64,7 +64,7 @@ test.each<[string, boolean, string[]]>([
   ['the failure', true, [...FAILED, errorNote()]],
   ['the expiry of its records', true, [errorNote()]],
   ['the start of the next run', true, [errorNote(), keys.started(5)]],
-  ['a success on 0.4', false, [...FAILED, errorNote(), ...keys.run(5)]],
+  ['a success that the note lacks', false, [...FAILED, errorNote(), ...keys.run(5)]],
   ['a failure that the note lacks', false, [...FAILED, errorNote(), ...keys.run(5, 'failed')]],
   ['a failure of another attempt', false, [errorNote(), keys.started(0, 'web-1', 2), ...FAILED.slice(1)]],
   ['a missed tick', false, [...FAILED, keys.passed(4, 'missed', 5), errorNote({ failing: at(4) })]],

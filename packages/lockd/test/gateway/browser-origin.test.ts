@@ -8,7 +8,7 @@ import type { NodeConfiguration } from '../../src/index.ts';
 import { TestNodes } from '../support/nodes.ts';
 
 const members = [
-  // Invalid addresses that an earlier version may have stored.
+  // Invalid addresses that a stored log may have.
   { client: 'ws://node.1:7101' },
   { client: 'no url at all' },
   { client: '' },

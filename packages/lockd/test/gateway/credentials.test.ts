@@ -89,62 +89,29 @@ describe('the auth tokens of a node', () => {
   });
 
   test.each([
+    '#k9$Lq2!vX7@pW4z',
+    '#t7GmQ2xRbN8cLw4Z.sYh0PdK5uVe3JaF6',
     '#payments',
     '##########',
     '#-----BEGIN-TOKENS-----',
-    '#payments-team-production-2024',
-    '#PaymentsTeam2024Token',
-    '#prod-k8s-eu-west-1a-v2',
-    '#myAppV2ProdEU2024Q1',
-    '#app1prod2eu3west4v5key',
-    '#node1node2node3node4node5',
-    '#k8sProdEU1Team42v3',
-    '#JIRA-1234:fixV2EUq1',
-    '#NOTE(jb):rmBy2025Q1!',
-    '#v2.1.0-rc1+build5EU',
-    '#created=2024-01-15T10:30:00Z',
     '#https://wiki.example/x/a8Bc9Qz7',
-    '#++++payments++++',
-    '#1.2.3.4/24,5.6.7.8',
-    '#***PAYMENTS***[eu]***',
     '#支付团队生产环境令牌请勿删除',
     '# 9f86d081884c7d659a2feaa0c55ad015',
-  ])('a node does not accept the comment line %s of a token file as an auth token', (comment) => {
+  ])('the line %s of a token file is a comment for a node and for a client', (comment) => {
     const { tokens } = tokensOf({ clientTokenFiles: [write('tokens', `${comment}\nright\n`)] });
     const shown = [comment, comment.slice(1), 'right'];
     expect(shown.map((token) => accepts(tokens, token))).toEqual([false, false, true]);
     expect(tokensIn(`${comment}\nright\n`)).toEqual(['right']);
     expect(() => tokensOf({ clientTokenFiles: [write('tokens', comment)] })).toThrow(/every line is a comment/);
+    expect(() => tokensIn(comment)).toThrow(/only comments.*double quotes/);
   });
 
-  test.each(['#k9$Lq2!vX7@pW4z', '#t7GmQ2xRbN8cLw4Z.sYh0PdK5uVe3JaF6'])(
-    'a node accepts the random-looking line %s of a token file despite its #, and warns with the line number',
-    (secret) => {
-      const { tokens, lines } = tokensOf({ clientTokenFiles: [write('tokens', `# team\n\n${secret}\n`)] });
-      expect([accepts(tokens, secret), accepts(tokens, secret.slice(1))]).toEqual([true, false]);
-      expect(lines).toEqual([expect.stringMatching(/WARN .*line 3: begins with # and is accepted/)]);
-      expect(lines[0]).not.toContain(secret.slice(1));
-      expect(tokensIn(`# team\n${secret}\nother`)[0]).toBe(secret);
-    },
-  );
-
-  test('a generated auth token that is commented out opens nothing, and no client sends it', () => {
-    const bytes = (minLength: number, maxLength: number) =>
-      fc.noBias(fc.uint8Array({ minLength, maxLength, size: 'max' })).map((each) => Buffer.from(each));
-    const generated = fc.oneof(
-      bytes(4, 64).map((each) => each.toString('hex')),
-      bytes(4, 64).map((each) => each.toString('hex').toUpperCase()),
-      fc.uuid(),
-      bytes(8, 64)
-        .map((each) => each.toString('base64'))
-        .filter((text) => text.endsWith('=')),
-      bytes(32, 32).map((each) => `${each.toString('base64url')}=`),
-      bytes(32, 32).map((each) => `lockd_${each.toString('base64url')}`),
-    );
+  test('any auth token that is commented out opens nothing, and no client sends it', () => {
+    const texts = fc.noBias(fc.stringMatching(/^[!-~]{4,64}$/, { size: 'max' }));
     const forms = fc.constantFrom('#T', '##T', ' #T \r', '#"T"', "#'T'", '#"#T"', '#T # until March');
     fc.assert(
-      fc.property(generated, forms, (token, form) => {
-        const line = form.replace('T', token);
+      fc.property(texts, forms, (token, form) => {
+        const line = form.replace('T', () => token);
         const { tokens } = tokensOf({ clientTokenFiles: [write('tokens', `${line}\nnew\n`)] });
         expect([line, token, `#${token}`, 'new'].filter((each) => accepts(tokens, each))).toEqual(['new']);
         expect(tokensIn(`${line}\nnew\n`)).toEqual(['new']);
@@ -153,22 +120,18 @@ describe('the auth tokens of a node', () => {
     );
   });
 
-  test('`#` before letters, digits and +/=_- is a comment, whatever the length and the alphabet', () => {
-    const texts = fc.noBias(fc.stringMatching(/^[\w+/=-]{8,64}$/, { size: 'max' }));
-    const forms = fc.constantFrom('#T', '###T', ' #T \r', '#"T"', "#'T'", '#"#T"');
-    fc.assert(
-      fc.property(texts, forms, (token, form) => {
-        const line = form.replace('T', token);
-        const { tokens } = tokensOf({ clientTokenFiles: [write('tokens', `${line}\nnew\n`)] });
-        expect([line, token, `#${token}`, 'new'].filter((each) => accepts(tokens, each))).toEqual(['new']);
-        expect(tokensIn(`${line}\nnew\n`)).toEqual(['new']);
-      }),
-    );
+  test('an auth token that begins with # works in double quotes, in the files of a node and a client', async () => {
+    const file = write('tokens', '"#k9$Lq2!vX7@pW4z"\n');
+    const cluster = await TestNodes.start(1, { clientTokenFiles: [file] });
+    onTestFinished(() => cluster.stop());
+    const { clientUrl } = await cluster.leader();
+    const status = (path: string) => runMain('status', '--endpoints', clientUrl, '--credentials-file', path);
+    expect(await status(file)).toMatchObject({ code: 0, stderr: '' });
+    expect((await status(write('bare', '#k9$Lq2!vX7@pW4z\n'))).stderr).toMatch(/only comments.*double quotes/);
   });
 
-  test('if such a comment is alone in its file, a client sends it, and a node revokes it with a warning', () => {
-    const line = '#t7GmQ2xRbN8cLw4ZsYh0PdK5uVe3JaF6';
-    expect([tokensIn(`#payments\n${line}\n`), tokensIn('#five')]).toEqual([[line], ['#five']]);
+  test('a node revokes an auth token that is commented out, with a warning', () => {
+    const line = '#k9$Lq2!vX7@pW4z';
     const clientTokenFiles = [write('tokens', `"${line}"`)];
     const { tokens, lines } = tokensOf({ clientTokenFiles });
     expect(accepts(tokens, line)).toBe(true);
@@ -177,25 +140,6 @@ describe('the auth tokens of a node', () => {
     expect(accepts(tokens, line)).toBe(false);
     expect(lines[0]).toMatch(/WARN .*line 1: is ignored as a comment.*double quotes/);
     expect(() => tokensOf({ clientTokenFiles })).toThrow(/every line is a comment.*double quotes/);
-  });
-
-  test('lockd status warns of an unquoted auth token that begins with #, until it is quoted', async () => {
-    const token = '#k9$Lq2!vX7@pW4z';
-    const file = write('tokens', token);
-    const cluster = await TestNodes.start(1, { clientTokenFiles: [file] });
-    onTestFinished(() => cluster.stop());
-    const { clientUrl } = await cluster.leader();
-    const status = () => runMain('status', '--endpoints', clientUrl, '--credentials-file', file);
-    const { code, stdout, stderr } = await status();
-    expect([code, stdout, stderr]).toEqual([
-      0,
-      expect.stringMatching(/Warning: .*--client-token-file .*deprecated/),
-      expect.stringMatching(/--credentials-file .*deprecated/),
-    ]);
-    expect(stdout + stderr).not.toContain(token.slice(1));
-    write('tokens', `"${token}"`);
-    await until('the end of the warning', async () => !(await status()).stdout.includes('deprecated'));
-    expect(await status()).toMatchObject({ code: 0, stderr: '' });
   });
 
   test('a trailing # comment in a token file is not part of the auth token, unless the remaining token would be too short', () => {

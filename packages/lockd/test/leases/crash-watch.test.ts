@@ -72,9 +72,9 @@ describe("onCrash: 'release'", () => {
         const startsMs: number[] = [];
         const work = () => new Promise(() => startsMs.push(machine.nowMs));
         const schedule = ({ client }: App) =>
-          client.schedule('tick', '@every 1s', { maxHold: '1h' }, () =>
+          client.schedule('tick', '@every 1s', { maxHold: '1h' }, (tick) =>
             event === 'killed with a lockDelay'
-              ? client.withLock('tick', { reentrant: true, lockDelay: 2000 }, work)
+              ? client.withLock('tick', { reentrant: tick, lockDelay: 2000 }, work)
               : work(),
           );
         const job = schedule(holder);

@@ -114,14 +114,14 @@ class Scenario {
     const machine = this.#machine;
     const chance = this.#chance;
     const isFaulty = (): boolean => this.#hasFaults && chance.oneIn(8);
-    const isOld = isFaulty();
+    const ignoresRecord = isFaulty();
     // If a waiter outlasts the downtime, a lock delay counts from the restart.
     for (const claim of this.#claims)
       if (claim.hasLockDelay === true) claim.excusedMs += machine.nowMs - (this.#awaitedAtMs ?? machine.nowMs);
     this.#overdueAtStart = this.#overdueAt(machine.nowMs);
-    const host = await machine.startHost(isOld);
-    const script = this.#start(host.process, host, isOld);
-    if (chance.oneIn(5)) this.#workers.push(this.#start(machine.startProcess(), host, isOld));
+    const host = await machine.startHost(ignoresRecord);
+    const script = this.#start(host.process, host, ignoresRecord);
+    if (chance.oneIn(5)) this.#workers.push(this.#start(machine.startProcess(), host, ignoresRecord));
     const firstPartMs = (lengthMs * chance.below(100)) / 100;
     await machine.pass(firstPartMs);
     if (isFaulty()) this.#jump();
@@ -135,7 +135,7 @@ class Scenario {
     if (chance.oneIn(6)) this.#killWorkers();
     machine.canWrite = !isFaulty();
     await machine.pass(lengthMs - firstPartMs);
-    if (!isOld && lengthMs - firstPartMs > 100) this.#checkNotLate(host, machine.nowMs);
+    if (!ignoresRecord && lengthMs - firstPartMs > 100) this.#checkNotLate(host, machine.nowMs);
 
     if (isFaulty()) {
       this.#workers = [];
@@ -148,7 +148,7 @@ class Scenario {
       }
       machine.killHost(host);
     }
-    if (isOld || !machine.canWrite) this.#excuse();
+    if (ignoresRecord || !machine.canWrite) this.#excuse();
     machine.canWrite = true;
   }
 
@@ -173,7 +173,7 @@ class Scenario {
     await this.#runScript(ttlMs / 2);
   }
 
-  #start(process: SimulatedProcess, host: Host, isOld: boolean, firstKind?: Kind): Script {
+  #start(process: SimulatedProcess, host: Host, ignoresRecord: boolean, firstKind?: Kind): Script {
     const machine = this.#machine;
     const startedMs = machine.nowMs;
     const ttlMs = this.#chance.pick([3000, 5000, 15_000, 40_000]);
@@ -190,7 +190,7 @@ class Scenario {
     const work = async (): Promise<void> => {
       const client = await machine.connect(process, ttlMs, onMessage);
       script.client = client;
-      if (!isOld && host.process.isAlive) await this.#tryOverdue(client, host, startedMs);
+      if (!ignoresRecord && host.process.isAlive) await this.#tryOverdue(client, host, startedMs);
       if (firstKind !== undefined) await this.#act(firstKind, client, script, host);
       for (let count = this.#chance.below(4); count > 0 && !script.isClosing; count--) {
         await this.#act(this.#chance.pick(KINDS), client, script, host);
@@ -425,7 +425,7 @@ test(
 );
 
 test(
-  'an embedded single node expires no deadline early under reboots, clock jumps, a full disk and runs of an older version (guarantee 6)',
+  'an embedded single node expires no deadline early under reboots, clock jumps, a full disk and runs that ignore the serving record (guarantee 6)',
   { timeout: 600_000 },
   // This seed cuts the power directly after a node has caught up on its downtime.
   () => check(true, 174164267),

@@ -18,9 +18,9 @@ const HOUR_MS = 3_600_000;
 async function start<Result>(
   machine: SimulatedMachine,
   work: (locks: LockClient) => Promise<Result>,
-  isOld = false,
+  ignoresRecord = false,
 ): Promise<{ host: Host; result: Result }> {
-  const host = await machine.startHost(isOld);
+  const host = await machine.startHost(ignoresRecord);
   return { host, result: await machine.finish(machine.connect(host.process, 15_000).then(work)) };
 }
 
@@ -28,9 +28,9 @@ async function start<Result>(
 async function run<Result>(
   machine: SimulatedMachine,
   work: (locks: LockClient) => Promise<Result>,
-  isOld = false,
+  ignoresRecord = false,
 ): Promise<Result> {
-  const { host, result } = await start(machine, work, isOld);
+  const { host, result } = await start(machine, work, ignoresRecord);
   machine.killHost(host);
   return result;
 }
@@ -131,7 +131,7 @@ describe('downtime between scripts on one machine', () => {
     expect(freeMs).toBeLessThan(70_000);
   });
 
-  test('a single-node cluster records long downtime in its log, so that the downtime counts toward minHold even after a rollback to an older version', async () => {
+  test('a single-node cluster records long downtime in its log, so that the downtime counts toward minHold even for a node that ignores the serving record', async () => {
     const machine = new SimulatedMachine(1);
     await run(machine, async (locks) => (await locks.acquire('job', { minHold: '10h' })).release());
     await machine.pass(10 * HOUR_MS - 10_000);
@@ -267,7 +267,7 @@ describe('downtime between scripts on one machine', () => {
   });
 
   test.each<[string, (machine: SimulatedMachine) => unknown]>([
-    ['an older version ran in between', (machine) => run(machine, isFree, true)],
+    ['a node that ignores the serving record ran in between', (machine) => run(machine, isFree, true)],
     ['the data directory is a copy, or on another host', (machine) => Object.assign(machine, { home: 'elsewhere' })],
     ['its downtime tracking file is missing', (machine) => Object.assign(machine, { record: undefined })],
     [
@@ -343,12 +343,12 @@ describe('downtime between scripts on one machine', () => {
   );
 
   test('downtime tracking adds no disk syncs to a process that embeds a single node and acquires one lock', async () => {
-    const syncsOf = async (isOld: boolean): Promise<number> => {
+    const syncsOf = async (ignoresRecord: boolean): Promise<number> => {
       const machine = new SimulatedMachine(1);
       const script = (locks: LockClient): Promise<void> => isFree(locks).then(() => locks.close());
-      await run(machine, script, isOld);
+      await run(machine, script, ignoresRecord);
       await machine.pass(HOUR_MS);
-      const { host } = await start(machine, script, isOld);
+      const { host } = await start(machine, script, ignoresRecord);
       return host.service?.driver.writeCounters.writes ?? Number.NaN;
     };
     expect(await syncsOf(false)).toBeLessThanOrEqual(await syncsOf(true));

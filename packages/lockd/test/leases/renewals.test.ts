@@ -1,5 +1,5 @@
-import type { LogIndex, ReadRound } from '@lockd/raft';
-import { describe, expect, test, vi } from 'vitest';
+import type { ReadRound } from '@lockd/raft';
+import { describe, expect, test } from 'vitest';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { GatewayFixture } from '../support/gateway-fixture.ts';
 
@@ -167,24 +167,5 @@ describe('a follower that lags', () => {
     follower.requests.sessions.stateReplaced();
     applyUpTo();
     expect(types()).toEqual(['reattach']);
-  });
-
-  test('of version 0.8 gets the acknowledgement only once it has stored the notice', () => {
-    const { fixture, follower, rival, renew, applyUpTo, types } = lagging();
-    for (const { requests } of fixture.nodes.values()) {
-      const onPayload = requests.onPayload.bind(requests);
-      vi.spyOn(requests, 'onPayload').mockImplementation((from, payload) =>
-        onPayload(from, 'renewals' in payload ? { type: payload.type, renewals: payload.renewals } : payload),
-      );
-    }
-    fixture.progress.set('n2', { matchIndex: follower.lastIndex as LogIndex });
-    renew();
-    rival.operate('release', 1);
-    renew();
-    applyUpTo();
-    expect(types()).toEqual(['renewed', 'granted']);
-    fixture.progress.set('n2', { matchIndex: fixture.lastIndex as LogIndex });
-    fixture.turn();
-    expect(types()).toEqual(['renewed', 'granted', 'renewed']);
   });
 });

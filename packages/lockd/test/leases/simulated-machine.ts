@@ -95,10 +95,10 @@ export class SimulatedMachine {
   }
 
   /**
-   * Starts a process with the node, and resolves when it listens. An `isOld` node ignores the serving record, like
-   * version 0.3.
+   * Starts a process with the node, and resolves when it listens. With `ignoresRecord`, the node neither reads nor
+   * writes the serving record.
    */
-  async startHost(isOld = false): Promise<Host> {
+  async startHost(ignoresRecord = false): Promise<Host> {
     const host: Host = { process: this.startProcess() };
     const { process } = host;
     const opening = NodeService.open(
@@ -127,8 +127,8 @@ export class SimulatedMachine {
         isSingleNode: this.logLimits !== undefined,
         pid: 0,
         historyStore: this.historyStore,
-        machine: isOld ? undefined : this.#asMachine(),
-        crashProbe: isOld ? undefined : this.crashProbeOf?.(process),
+        machine: ignoresRecord ? undefined : this.#asMachine(),
+        crashProbe: ignoresRecord ? undefined : this.crashProbeOf?.(process),
         onFatal: (reason) => this.world.fail(new Error(reason)),
         observe: (stateMachine, table) => {
           host.table = table;

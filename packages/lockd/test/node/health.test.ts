@@ -59,7 +59,7 @@ test('the status of a member that starts without its data advises restoring the 
   );
 });
 
-test('a member’s status reports why it refuses a peer that never connected, such as a peer with an older version', () => {
+test('a member’s status reports why it refuses a peer that never connected, such as a peer of a lower level', () => {
   const clients = new Map([['n3', 'ws://10.0.0.3:7101']]);
   const driver = {
     ...{ condition: () => 'serving', conditionReason: () => undefined, clusterId: () => 'c' },

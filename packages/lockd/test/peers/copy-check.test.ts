@@ -1,6 +1,6 @@
 import { nodeId } from '@lockd/raft';
 import { type Chance, newDisk, type SimulatedDisk } from '@lockd/raft/testing';
-import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import type { Internet } from '../../src/testing/internet.ts';
 import { addressesOf, peerAddressOf } from '../../src/testing/simulated-node.ts';
 import type { VirtualTime } from '../../src/testing/virtual-time.ts';
@@ -74,17 +74,6 @@ describe('a copy of the data directory of an only voter', () => {
     await time.pass(1000);
     copy.party.process.stall(6_000_000);
     expect(await outcome(copy, LONG_MS)).toContain('already runs');
-  });
-
-  test('finds an unreachable original through a learner that omits its commit index, as 0.4 does', async () => {
-    const { driver } = await addLearner();
-    const standing = driver.standing.bind(driver);
-    vi.spyOn(driver, 'standing').mockImplementation(() => Object.assign({}, standing(), { commitIndex: undefined }));
-    internet.cut('elsewhere', 'n1');
-    const copy = await start('elsewhere', copyOf(original));
-    expect(await outcome(copy, LONG_MS)).toContain('n2 follows a leader that runs elsewhere');
-    original.kill();
-    expect(await outcome(copy, 5000)).toBe('serves');
   });
 
   test.each(['n1', 'elsewhere'])(

@@ -3,7 +3,7 @@ import { Unpackr } from 'msgpackr';
 import { expect, test } from 'vitest';
 import { type FrameValue, writeFrame } from '../../src/peers/frame-writer.ts';
 
-/** Decodes MessagePack with msgpackr, as lockd 0.1 does. */
+/** Decodes MessagePack with an independent reader. */
 const unpackr = new Unpackr({ useRecords: false });
 
 const { value } = fc.letrec<{ value: FrameValue }>((tie) => ({

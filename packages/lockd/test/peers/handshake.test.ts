@@ -44,7 +44,7 @@ describe('the version in a hello', () => {
     return (decodeText(JSON.stringify(fields)) as { hello: PeerHello }).hello.software;
   };
 
-  test('a peer whose handshake has no valid version is assumed to support only cluster feature level 1', () => {
+  test('a peer whose handshake has no valid version supports no cluster level', () => {
     for (const software of [
       undefined,
       null,
@@ -53,7 +53,7 @@ describe('the version in a hello', () => {
       { software: '2', level: 0, sinceMs: 1 },
       { level: 2, sinceMs: 1 },
     ])
-      expect(versionIn(software)).toMatchObject({ level: 1, sinceMs: 0 });
+      expect(versionIn(software)).toMatchObject({ level: 0, sinceMs: 0 });
   });
 
   test('a peer is refused if its version does not support the cluster’s feature level', () => {
@@ -70,7 +70,7 @@ describe('the version in a hello', () => {
   });
 });
 
-describe('a hello of an unknown node, or of an older node', () => {
+describe('a hello of an unknown node, or with invalid fields', () => {
   test('decoding a peer handshake drops invalid addresses and invalid member names', () => {
     const odd = {
       ...hello,

@@ -4,7 +4,6 @@ import { expect, test } from 'vitest';
 import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { encodeText, PEER_PROTOCOL_VERSION } from '../../src/peers/handshake.ts';
 import { PEER_LIMITS } from '../../src/peers/limits.ts';
-import { FIRST_RELEASE } from '../../src/peers/node-version.ts';
 import { PING, packFrame } from '../../src/peers/peer-codec.ts';
 import { PeerTransport } from '../../src/peers/peer-transport.ts';
 import { FakeClock } from '../support/fake-clock.ts';
@@ -38,7 +37,7 @@ function sendHello(wire: Wire, name: string, start?: string): void {
     bootstrapHash: 'same',
     client: undefined,
     probe: false,
-    software: FIRST_RELEASE,
+    software: { software: 'test', level: 1, sinceMs: 0, isEmbedded: false },
   };
   wire.emit('message', Buffer.from(encodeText({ type: 'hello', hello })), false);
 }
@@ -85,7 +84,7 @@ function transportOf(own: string, peer: string) {
     peerAddress: undefined,
     members: () => ({}),
     hasRemoved: () => false,
-    software: FIRST_RELEASE,
+    software: { software: 'test', level: 1, sinceMs: 0, isEmbedded: false },
     requiredLevel: () => 1,
     app: { onPayload() {}, onMembersReported() {}, onPeerUp() {}, onPeerDown() {} },
   });

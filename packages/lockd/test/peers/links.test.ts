@@ -8,12 +8,12 @@ import { Listener } from '../../src/gateway/listener.ts';
 import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { dialPeer } from '../../src/peers/dial.ts';
 import { PEER_LIMITS } from '../../src/peers/limits.ts';
-import { FIRST_RELEASE } from '../../src/peers/node-version.ts';
 import { PeerTransport } from '../../src/peers/peer-transport.ts';
 import { type Clock, realClock } from '../../src/support/clock.ts';
 import type { Logger } from '../../src/support/log.ts';
 import { takeTurns } from '../support/turns.ts';
 
+const SOFTWARE = { software: 'test', level: 1, sinceMs: 0, isEmbedded: false };
 const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0)) await cleanup();
@@ -105,7 +105,7 @@ class End {
       peerAddress: `127.0.0.1:${toldPort}`,
       members: () => ({}),
       hasRemoved: (instanceId) => this.removed.has(instanceId),
-      software: FIRST_RELEASE,
+      software: SOFTWARE,
       requiredLevel: () => 1,
       app: {
         onPayload: () => {},
@@ -461,7 +461,7 @@ describe('a second process with a member’s data directory', () => {
     await other.start(portPeer);
     const silent = new WebSocket(`ws://127.0.0.1:${portPeer}/`);
     const hello = { type: 'hello', version: 1, name: 'a', instanceId: 'instance of a', incarnation: 1, start: 'first' };
-    silent.on('open', () => silent.send(JSON.stringify(hello)));
+    silent.on('open', () => silent.send(JSON.stringify({ ...hello, software: SOFTWARE })));
     cleanups.push(() => silent.terminate());
     await until('the first one', () => other.isUp('a'));
     const again = start('a', { b: portPeer }, 'second');
@@ -522,7 +522,7 @@ describe('refused peers', () => {
     expect(b.transport.refusals()).toEqual(new Map([['a', 'not ours']]));
   });
 
-  const hello = { type: 'hello', version: 1, name: 'z', instanceId: 'i', incarnation: 1 };
+  const hello = { type: 'hello', version: 1, name: 'z', instanceId: 'i', incarnation: 1, software: SOFTWARE };
 
   test('a member that was removed while offline is refused as `removed`, even if it normally waits to be dialed', {
     tags: 'thorough',

@@ -123,15 +123,21 @@ describe('frames between nodes', () => {
       { type: 'forward', batch: 3, start: 0, ends: Uint32Array.of(2, 5), bytes: Uint8Array.of(1, 2, 1, 3, 4) },
       { type: 'forward-refused', batch: 3, reason: 'not-leader' },
       { type: 'renew', renewals: [5, 1, 6, 2] },
-      { type: 'renew', renewals: [5, 1], awaitsNotices: true },
-      { type: 'renewed', renewals: [] },
+      { type: 'renewed', renewals: [], noticeIndexes: [] },
       { type: 'renewed', renewals: [5, 1, 6, 2], noticeIndexes: [2 ** 51, 6] },
       { type: 'read-index', id: 1 },
       { type: 'read-answer', id: 1, index: 7 },
       { type: 'read-answer', id: 2, index: undefined },
     ];
     const identity = { instanceId: 'i', incarnation: 2, start: 's', clusterId: undefined };
-    const probe = { type: 'join-request', identity, phase: 'empty', bootstrapHash: 'h', verdict: 'undecided' } as const;
+    const probe = {
+      type: 'join-request',
+      identity,
+      phase: 'empty',
+      bootstrapHash: 'h',
+      verdict: 'undecided',
+      lastIndex: 0,
+    } as const;
     const progress = { type: 'snapshot-progress', term: 1, index: 2, nextOffset: 3, refused: false } as const;
     const chunk = {
       type: 'snapshot-chunk',

@@ -10,7 +10,7 @@ function side(name: string, voters: number, hasLeader: boolean, recovery?: Parti
     isSuccessor: true,
     state: voters === 1 ? 'alone' : 'member',
   } as const;
-  const standing = { voters, hasLeader, recovery: recovery && { ...usual, ...recovery } };
+  const standing = { voters, hasLeader, commitIndex: 1, recovery: recovery && { ...usual, ...recovery } };
   return { name, clusterId: `cluster of ${name}`, standing, listsOther: true };
 }
 const pending = (name: string): Side => side(name, 1, false, { state: 'pending' });

@@ -30,12 +30,12 @@ const LAST_COMMANDS: Readonly<Record<string, (redis: Redis, name: string) => Pro
 type Store = 'lockd' | 'Redis';
 type Fault = 'stalls' | 'is partitioned';
 
-describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nodes of %s', (version) => {
+describe.skipIf(LACKS_REDIS).each(['this version', 'the last release'])('a migration to nodes of %s', (version) => {
   let release: Release | undefined;
   let lockd: LockdProcesses;
   let server: RedisServer;
   beforeAll(async () => {
-    release = version === '0.3.0' ? new Release('0.3.0') : undefined;
+    release = version === 'this version' ? undefined : new Release();
     [lockd, server] = await Promise.all([LockdProcesses.start(release?.bin), startRedis()]);
   });
   afterAll(async () => {
@@ -84,7 +84,7 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
     ['Redis', 'stalls'],
   ];
 
-  test.each(version === '0.3.0' ? faults.slice(0, 1) : faults)(
+  test.each(version === 'this version' ? faults : faults.slice(0, 1))(
     'during a migration from Redis, a lock never has two holders while one store fails for longer than the lease (failure: %s %s)',
     { timeout: 120_000 },
     async (store, fault) => {

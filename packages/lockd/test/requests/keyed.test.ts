@@ -133,7 +133,7 @@ describe('keyed requests', () => {
     pass(60_000);
     expect(waiter()).toBeUndefined();
     leader.release('first');
-    expect(waiter()).toMatchObject({ validMs: 60_000 + usableMs(5000, true) });
+    expect(waiter()).toMatchObject({ validMs: 60_000 + usableMs(5000) });
     pass(17_450);
     expect(info()).toBeDefined();
     pass(50);
@@ -310,10 +310,7 @@ describe('repeated keyed requests', () => {
     const short = leader.acquire('k', 4000, 1000);
     pass(600);
     leader.release('first');
-    expect([long(), short()]).toMatchObject([
-      { validMs: 1200 + usableMs(30_000, true) },
-      { validMs: 600 + usableMs(1000, true) },
-    ]);
+    expect([long(), short()]).toMatchObject([{ validMs: 1200 + usableMs(30_000) }, { validMs: 600 + usableMs(1000) }]);
     pass(30_000);
     expect(info()).toBeDefined();
   });

@@ -104,7 +104,7 @@ describe('when completions have filled the memory budget', () => {
     expect(early.call('complete', 1, 'fifth', KEEP_MS)).toBe('LOCKD_OVERLOADED');
   });
 
-  test('schedules, also those of 0.4, and --fail-tick may use half of the free tenth, but a cronJob with the same key may not', () => {
+  test('schedules, also without metadata, and --fail-tick may use half of the free tenth, but a cronJob with the same key may not', () => {
     const { early, node } = full();
     for (const key of RUN_KEYS) early.call('complete', 1, key, KEEP_MS);
     early.call('release', 1);

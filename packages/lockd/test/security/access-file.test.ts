@@ -252,22 +252,17 @@ describe('lockd status', () => {
     ).toEqual([]);
   });
 
-  test('lockd status names each node whose access file is different, missing, invalid or unsupported', () => {
+  test('lockd status names each node whose access file is different, missing or invalid', () => {
     const nodes = [
       row('n1', { accessFile }),
       row('n2', { accessFile: { hash: 'bbb', isStale: true } }),
-      row('n3', { ready: null }),
       row('n4'),
       row('n5', { reachable: false, errorCode: 'LOCKD_UNAUTHORIZED' }),
     ];
     expect(accessWarnings(nodes)).toEqual(
-      [
-        /differ \(aaa on n1; bbb on n2\)/,
-        /on n3 cannot enforce/,
-        /no access file on n4/,
-        /on n2 is invalid/,
-        /refused by n5/,
-      ].map((pattern) => expect.stringMatching(pattern)),
+      [/differ \(aaa on n1; bbb on n2\)/, /no access file on n4/, /on n2 is invalid/, /refused by n5/].map((pattern) =>
+        expect.stringMatching(pattern),
+      ),
     );
   });
 });

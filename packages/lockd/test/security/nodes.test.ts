@@ -86,7 +86,7 @@ test('LockLost reports the credential and the reason for a stolen lock, a revoke
     loss = await lossOf(lock);
   };
   await expect(
-    victim.withLock('app:billing:a', () => victim.withLock('app:billing:a', { reentrant: true }, inner)),
+    victim.withLock('app:billing:a', (outer) => victim.withLock('app:billing:a', { reentrant: outer }, inner)),
   ).rejects.toMatchObject({ forcedBy });
   expect(loss).toMatchObject({
     reason: 'stolen',

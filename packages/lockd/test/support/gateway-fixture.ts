@@ -7,7 +7,7 @@ import {
   type ServerMessage,
   type Succession,
 } from '@lockd/client/protocol';
-import type { MemberProgress, NodeId, ProposeResult, RaftStatus, ReadRound } from '@lockd/raft';
+import type { NodeId, ProposeResult, RaftStatus, ReadRound } from '@lockd/raft';
 import { type NodeCondition, TurnSchedule } from '@lockd/raft/node';
 import type { Arrival } from '../../src/gateway/authentication.ts';
 import { ClientTokens } from '../../src/gateway/credentials.ts';
@@ -106,7 +106,6 @@ export class FixtureNode {
       requestRead: () => ({ type: 'round', round: fixture.round as ReadRound }) as const,
       status: () => this.status(),
       condition: () => fixture.condition,
-      progressOf: (member: NodeId) => fixture.progress.get(member) as MemberProgress | undefined,
       clusterId: () => (fixture.isFounded ? fixture.clusterId : undefined),
       succession: () => (fixture.isFounded ? fixture.succession : undefined),
     };
@@ -138,7 +137,6 @@ export class FixtureNode {
           peer.do(() => peer.requests.onPayload(name, payload as Parameters<Requests['onPayload']>[1]));
           return true;
         },
-        givesLeaseGrace: () => fixture.givesLeaseGrace,
       },
       addresses: { clientAddressOf: (node) => (fixture.hidesAddresses ? undefined : node) },
       operations: { request: (_op, _args, _client, answer) => answer(fixture.answer) },
@@ -265,8 +263,6 @@ export class GatewayFixture {
   readonly views = new Map<string, Partial<View>>();
   /** Each member's memory budget for the lock table, in bytes. A change takes effect with the node's next `follow`. */
   readonly budgets = new Map<string, number>();
-  /** What the leader knows about the logs of other members. */
-  readonly progress = new Map<string, Pick<MemberProgress, 'matchIndex'>>();
   nextRandom = 1;
   /** The number of the heartbeat round that confirms linearizable reads. */
   round = 1;
@@ -279,7 +275,6 @@ export class GatewayFixture {
   uncommitted = 0;
   /** Whether the nodes are partitioned from each other. */
   isCut = false;
-  givesLeaseGrace = true;
   /** If true, nodes do not know the members' client addresses. Otherwise a node's name is its address. */
   hidesAddresses = false;
   #unwritten: Uint8Array[] | undefined;

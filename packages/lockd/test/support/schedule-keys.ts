@@ -24,7 +24,7 @@ export class ScheduleKeys {
     ];
   }
 
-  /** Without `next`, as 0.4 writes it. */
+  /** Without `next`, as data of format 3 can have it. */
   passed(tick: number, type: 'skipped' | 'missed', next?: number): string {
     return tickKey(this.at(tick), { type, next: next && this.at(next) });
   }

@@ -1,7 +1,7 @@
 /** Plays each generated history with and without the counts of `each`, and requires that nothing else differs. */
 import type * as current from '@lockd/client';
 import { connectFor } from '@lockd/client/for-embed';
-import { Release, upgradesSince } from '@lockd/testkit';
+import { Release } from '@lockd/testkit';
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { id, ignore, range } from './each-fixture.ts';
@@ -42,8 +42,7 @@ async function play({ pattern, count, failing, events }: History, step: string, 
   }
 
   async function startInstance(isOld: boolean) {
-    if (isOld)
-      vi.mocked(connectFor).mockImplementationOnce((_, options) => old.connect(options as current.ConnectOptions));
+    if (isOld) vi.mocked(connectFor).mockImplementationOnce((_, options) => old.connect(options));
     const locks = await connect({ sessionTtl: '4s' });
     expect(locks.constructor === a.constructor, 'the client is of this build').toBe(!isOld);
     const job = schedule(locks, pattern, (tick) => {
@@ -91,10 +90,10 @@ async function play({ pattern, count, failing, events }: History, step: string, 
 /** Set `SCHEDULE_HISTORIES` to search more histories. */
 const RUNS = { numRuns: Number(process.env['SCHEDULE_HISTORIES'] ?? 2), endOnFailure: true, unbiased: true };
 
-test.each(upgradesSince('0.4.0'))(
-  'counts change no run, record, report or time of close(), beside instances of %s',
-  async (version) => {
-    const release = new Release(version);
+test(
+  'counts change no run, record, report or time of close(), beside instances of the last release',
+  async () => {
+    const release = new Release();
     onTestFinished(() => release.remove());
     const old = await release.client();
     await fc.assert(

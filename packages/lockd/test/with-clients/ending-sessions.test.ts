@@ -42,8 +42,8 @@ test.each<ConnectOptions>([{}, { onDisconnect: 'release' }, { awaitRelease: fals
     const step = (): Promise<void> => new Promise((resolve) => finishes.push(resolve));
     let signal: AbortSignal | undefined;
     const body = victim
-      .withLock('job', async () => {
-        const inner = victim.withLock('job', { reentrant: true }, async (lock) => {
+      .withLock('job', async (outer) => {
+        const inner = victim.withLock('job', { reentrant: outer }, async (lock) => {
           signal = lock.signal;
           await step();
         });

@@ -127,7 +127,7 @@ test('below cluster feature level 3, resetCompletion(), latch.reset(), revokePer
   ])
     await expect(call()).rejects.toMatchObject({
       code: 'LOCKD_UNSUPPORTED',
-      message: expect.stringContaining('0.3') as string,
+      message: expect.stringContaining('needs cluster level 3') as string,
     });
   expect(await keysOf(a, 'report')).toEqual(['monday']);
 });

@@ -175,7 +175,7 @@ test.each([
 
 test('the sessionless keyed.acquire() rejects with LOCKD_UNSUPPORTED below cluster feature level 3', async () => {
   const old = (await TestCluster.open(2)).cluster;
-  const refusal = { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('0.3') };
+  const refusal = { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('needs cluster level 3') };
   await expect((await old.connect()).keyed.acquire('doc', { lease: '1s' })).rejects.toMatchObject(refusal);
   await old.close();
 });

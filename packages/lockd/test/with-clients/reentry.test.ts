@@ -123,15 +123,16 @@ describe('the `minHold` of a re-entry counts from that re-entry', () => {
   });
 });
 
-test('`reentrant: true` still re-enters, and warns once in a process, unlike the other values', async () => {
-  await using cluster = await testCluster();
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  const [client, other] = [await cluster.connect(), await cluster.connect()];
-  await client.withLock('a', { reentrant: false }, (lock) => client.withLock('a', { reentrant: lock }, () => {}));
-  expect(warn).not.toHaveBeenCalled();
-  await client.withLock('a', () => client.withLock('a', { reentrant: true }, (lock) => expect(lock.holdCount).toBe(2)));
-  await other.tryLock('b', { reentrant: true });
-  expect(warn.mock.calls).toMatchObject([
-    [expect.stringMatching(/"a".*reentrant: lock/), { code: 'LOCKD_DEPRECATED' }],
-  ]);
+test('`reentrant: true` is refused with its remedy, inside and outside the lock', async () => {
+  const options = { reentrant: true as never };
+  const refusal = { code: 'LOCKD_INVALID', message: expect.stringMatching(/"a".*`{ reentrant: lock }`/) };
+  const body = vi.fn<() => void>();
+  await expect(client.withLock('a', options, body)).rejects.toMatchObject(refusal);
+  await client.withLock('a', { reentrant: false }, async (lock) => {
+    await expect(client.withLock('a', options, body)).rejects.toMatchObject(refusal);
+    await expect(client.tryLock('a', options)).rejects.toMatchObject(refusal);
+    await expect(client.once('a', { ...options, key: 'k' }, body)).rejects.toMatchObject(refusal);
+    expect(await client.withLock('a', { reentrant: lock }, ({ holdCount }) => holdCount)).toBe(2);
+  });
+  expect(body).not.toHaveBeenCalled();
 });

@@ -15,24 +15,16 @@ vi.mock('@lockd/client/for-embed', async (original) => {
   const sdk = await original<{ connectFor: typeof connectFor }>();
   return { ...sdk, connectFor: vi.fn<typeof connectFor>(sdk.connectFor) };
 });
-const releases: Partial<Record<Version, Release>> = {};
-type Version = '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0' | 'current';
-const knowsPauses = (version: Version): boolean => version === '0.7.0' || version === 'current';
-afterAll(() => {
-  for (const release of Object.values(releases)) release.remove();
-});
-
-function releaseOf(version: Version): Release {
-  releases[version] ??= new Release(version);
-  return releases[version];
-}
+type Version = 'the last release' | 'current';
+const release = new Release();
+afterAll(() => release.remove());
 
 const SECOND = 1000;
 const MINUTE = 60 * SECOND;
 /** Within this time, the lock of a dead instance is free, or a client has reconnected. */
 const RECOVERY = 10 * SECOND;
 const MAX_HOLD = 47 * SECOND;
-/** Each job has two patterns, which the model knows by their periods. The current version writes one as an interval. */
+/** Each job has two patterns, which the model knows by their periods. One is written as an interval. */
 const JOBS = {
   limited: { periods: [20 * SECOND, 30 * SECOND], patterns: ['*/20 * * * * *', '*/30 * * * * *'], interval: 0 },
   unlimited: { periods: [2 * MINUTE, 3 * MINUTE], patterns: ['*/2 * * * *', '*/3 * * * *'], interval: 1 },
@@ -66,7 +58,6 @@ const histories = fc.record({
 interface Instance {
   readonly client: current.LockClient;
   readonly jobs: Map<Name, current.ScheduledJob>;
-  readonly hasMaxHold: boolean;
   isDead: boolean;
 }
 
@@ -96,7 +87,6 @@ class World {
   readonly #gaps: { name: Name; first: number; last: number }[] = [];
   readonly #due: { name: Name; tick: number }[] = [];
   readonly #downtimes: { from: number; until: number; variant: number }[] = [];
-  readonly #versions = new Set<Version>();
   readonly #forgotten: { from: number; until: number }[] = [];
   readonly #pauses: { from: number; until: number }[] = [];
   #instances: Instance[] = [];
@@ -121,16 +111,15 @@ class World {
 
   async start(version: Version): Promise<Instance> {
     if (version !== 'current') {
-      const old = await releaseOf(version).client();
-      vi.mocked(connectFor).mockImplementationOnce((_, options) => old.connect(options as current.ConnectOptions));
+      const old = await release.client();
+      vi.mocked(connectFor).mockImplementationOnce((_, options) => old.connect(options));
     }
     const { cluster } = this.#open;
     const client = await cluster.advanceUntil(
       cluster.connect({ sessionTtl: '4s', releaseTimeout: '1s', onReleaseError: () => {} }),
     );
-    const instance = { client, jobs: new Map(), hasMaxHold: version !== '0.4.0', isDead: false };
+    const instance = { client, jobs: new Map(), isDead: false };
     this.#instances.push(instance);
-    this.#versions.add(version);
     for (const name of NAMES) {
       const period = JOBS[name].periods[this.#variant];
       const onError: current.ScheduleOptions['onError'] = (error, { scheduledAt }) => {
@@ -141,15 +130,14 @@ class World {
       const options = {
         onError,
         catchUp: 40 * SECOND,
-        ...(name === 'limited' && instance.hasMaxHold && { maxHold: MAX_HOLD }),
+        ...(name === 'limited' && { maxHold: MAX_HOLD }),
       };
-      const isInterval = version === 'current' && JOBS[name].interval === this.#variant;
+      const isInterval = JOBS[name].interval === this.#variant;
       const pattern = isInterval ? `@every ${period / SECOND}s` : JOBS[name].patterns[this.#variant];
       const job = client.schedule(name, pattern, options, (lock) => {
         const tick = lock.scheduledAt.getTime();
         return this.#work({ name, tick, period, instance, lock, start: this.#now, heldUntil: this.#now });
       });
-      expect(['runNow' in job, 'pauseSchedule' in client]).toEqual([version !== '0.4.0', knowsPauses(version)]);
       instance.jobs.set(name, job);
     }
     return instance;
@@ -249,7 +237,7 @@ class World {
       await this.start(version);
       await this.#stop(this.#instances.slice(0, 1), {});
     } else if (fault === 'restart loop') await this.#restartOften(version);
-    else if (fault === 'manual run') await this.#runNow(version === '0.4.0' ? 'current' : version, ms % 3000 !== 0);
+    else if (fault === 'manual run') await this.#runNow(version, ms % 3000 !== 0);
     else if (fault === 'forget') await this.#forget(ms, version);
     else if (fault === 'pause') await this.#pause(ms / SECOND, version);
     else if (fault === 'fail tick') await this.#failTick(version);
@@ -375,15 +363,11 @@ class World {
     if (isResumed) await cluster.advanceUntil(Promise.all([1, 2].map(() => this.#observer.resumeSchedule('limited'))));
     this.#pauses.push({ from, until });
     await this.pass(period + 2 * RECOVERY);
-    // Older versions also make up the latest tick of the pause.
-    const ticks = runsSince(pausedAt).flatMap(({ tick }) => (knowsPauses(version) || tick > until ? tick : []));
-    // Like any run, that one skips a tick that falls due before it ends.
-    const madeUp = this.#results.findLast(({ name, tick, at }) => name === 'limited' && tick <= until && at > until);
-    expect(ticks[0]).toBe(after(madeUp?.at ?? until, period));
+    expect(runsSince(pausedAt)[0]?.tick).toBe(after(until, period));
     const gaps = notesOf(await this.#observer.inspect('limited')).filter(
       (note) => note.type === 'gap' && note.last > from,
     );
-    expect(knowsPauses(version) ? gaps : []).toEqual([]);
+    expect(gaps).toEqual([]);
     // The histories are checked half a second away from the ticks.
     await cluster.advance((1500 - (this.#now % SECOND)) % SECOND);
     this.bodies = bodies;
@@ -425,8 +409,8 @@ class World {
   }
 
   /** Whether a tick has waited over a minute for this run, which has no `maxHold` or has exceeded it. */
-  #hasLateTick({ name, tick, start, instance }: Run): boolean {
-    if (name === 'limited' && instance.hasMaxHold && this.#now - start <= MAX_HOLD) return false;
+  #hasLateTick({ name, tick, start }: Run): boolean {
+    if (name === 'limited' && this.#now - start <= MAX_HOLD) return false;
     const runs = this.runs.filter((run) => run.name === name && run.tick === tick);
     const next = after(tick, runs[0]?.period ?? 0);
     // Of two patterns, the later tick counts.
@@ -468,9 +452,6 @@ class World {
       return 'skipped';
     if (this.#forgotten.some(({ from, until }) => from <= tick && tick <= until)) return 'forgotten';
     if (name === 'limited' && this.#pauses.some(({ from, until }) => from <= tick && tick <= until)) return 'paused';
-    // A rollback turns an interval into a cron pattern, and a changed pattern is no gap.
-    const downtime = this.#downtimes.find(({ from, until }) => from <= tick && tick <= until);
-    if (this.#versions.size > 1 && downtime?.variant === JOBS[name].interval) return 'of a changed pattern';
     const isBrief = this.#downtimes.some(
       ({ from, until }) => from <= tick && tick <= until && until - tick <= MINUTE + 2 * RECOVERY,
     );
@@ -492,10 +473,8 @@ async function inWorld(bodies: World['bodies'], action: (world: World) => Promis
 type History = typeof histories extends fc.Arbitrary<infer Value> ? Value : never;
 
 function play({ steps, bodies }: History, old: Version): Promise<World> {
-  // 0.4 records neither gaps nor next ticks, which the model needs.
-  const hasModel = old !== '0.4.0';
   return inWorld(bodies, async (world) => {
-    const check = async (): Promise<void> => (hasModel ? world.checkListing() : undefined);
+    const check = (): Promise<void> => world.checkListing();
     for (const version of [old, 'current'] as const) await world.start(version);
     await world.pass(SECOND);
     for (const { fault, seconds, isOld } of steps) {
@@ -509,7 +488,7 @@ function play({ steps, bodies }: History, old: Version): Promise<World> {
     await check();
     await world.pass(3 * MINUTE + RECOVERY);
     await world.checkListing();
-    if (hasModel) world.checkTicks();
+    world.checkTicks();
   });
 }
 
@@ -520,10 +499,7 @@ vi.setConfig({ testTimeout: RUNS.numRuns * 5 * MINUTE });
 test.each(
   firstUnlessFull<[string, Version]>([
     ['every due tick ends, is skipped or is reported, and the listed states agree with a model', 'current'],
-    ['the model also holds through upgrades from 0.7.0 and rollbacks', '0.7.0'],
-    ['the model also holds through upgrades from 0.6.0 and rollbacks', '0.6.0'],
-    ['the model also holds through upgrades from 0.5.0 and rollbacks', '0.5.0'],
-    ['through upgrades from 0.4.0 and rollbacks, no tick runs after it has ended, and no runs overlap', '0.4.0'],
+    ['the model also holds through upgrades from the last release and rollbacks', 'the last release'],
   ]),
 )('%s', async (_, old) => {
   await fc.assert(
@@ -545,10 +521,7 @@ test('a history with every fault reaches each outcome of the model', async () =>
 test.each(
   firstUnlessFull<[Version, number]>([
     ['current', 63],
-    ['0.4.0', 60],
-    ['0.5.0', 61],
-    ['0.6.0', 62],
-    ['0.7.0', 64],
+    ['the last release', 64],
   ]),
 )('instances of %s obey a pause', async (version, seconds) => {
   const { runs } = await inWorld(['short'], (world) =>

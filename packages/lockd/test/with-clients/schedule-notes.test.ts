@@ -69,28 +69,26 @@ describe('the record that a schedule exists', () => {
   });
 });
 
-test.each([
-  ['this version', { nextFamily: 'pods', isInPod: true }],
-  ['0.9.0', { nextFamily: 'kubernetes-0f' }],
-])(
-  'in a Kubernetes cluster of %s that is younger than the latest tick, the first instance warns and runs nothing',
-  async (_, platform) => {
-    const { cluster, connect, starts, errors, schedule, warnings, jumpTo } = await setUp();
-    const ofPods = { ...platform, succession: { family: 'pods', firstIndex: 1000 * at('01T03:05') } };
-    const send = Reflect.get(Connection.prototype, 'send');
-    vi.spyOn(Connection.prototype, 'send').mockImplementation(function (this: Connection, message) {
-      send.call(this, message[0] === 'welcome' ? ['welcome', { ...message[1], ...ofPods }] : message);
-    });
-    await jumpTo('01T03:10');
-    for (const client of [await connect(), await connect()]) schedule(client, DAILY);
-    await cluster.advance(100);
-    expect([starts, errors, warnings()]).toEqual([
-      [],
-      [],
-      [expect.stringMatching(/^LOCKD_SCHEDULE_NEW_CLUSTER .*T03:00/)],
-    ]);
-  },
-);
+test('in a Kubernetes cluster that is younger than the latest tick, the first instance warns and runs nothing', async () => {
+  const { cluster, connect, starts, errors, schedule, warnings, jumpTo } = await setUp();
+  const ofPods = {
+    nextFamily: 'pods',
+    isInPod: true,
+    succession: { family: 'pods', firstIndex: 1000 * at('01T03:05') },
+  };
+  const send = Reflect.get(Connection.prototype, 'send');
+  vi.spyOn(Connection.prototype, 'send').mockImplementation(function (this: Connection, message) {
+    send.call(this, message[0] === 'welcome' ? ['welcome', { ...message[1], ...ofPods }] : message);
+  });
+  await jumpTo('01T03:10');
+  for (const client of [await connect(), await connect()]) schedule(client, DAILY);
+  await cluster.advance(100);
+  expect([starts, errors, warnings()]).toEqual([
+    [],
+    [],
+    [expect.stringMatching(/^LOCKD_SCHEDULE_NEW_CLUSTER .*T03:00/)],
+  ]);
+});
 
 test.each(['request', 'response'])('a missed tick is reported once if the %s of its record is lost', async (lost) => {
   const { cluster, connect, a, errors, schedule, jumpTo, cutOff, blockResponses, states } = await setUp();

@@ -1,6 +1,5 @@
-import type { LockClient, NameInfo, Tick } from '@lockd/client';
-import { describe, expect, test, vi } from 'vitest';
-import { Connection } from '../../src/gateway/connection.ts';
+import type { LockClient, Tick } from '@lockd/client';
+import { describe, expect, test } from 'vitest';
 import { DAILY, MINUTELY, never, setUp } from './schedule-fixture.ts';
 
 const COUNT = 25;
@@ -133,31 +132,9 @@ describe('the listing of a schedule without an instance', () => {
   });
 });
 
-describe('with nodes that return only the 20 latest records', () => {
-  function setUpOldNodes(): ReturnType<typeof setUp> {
-    const send = Reflect.get(Connection.prototype, 'send');
-    vi.spyOn(Connection.prototype, 'send').mockImplementation(function (this: Connection, message) {
-      if (message[0] === 'welcome') Reflect.deleteProperty(message[1], 'findsScheduleRecords');
-      if (message[0] === 'result') ((message[2] as NameInfo | null)?.completions as unknown[] | undefined)?.splice(20);
-      send.call(this, message);
-    });
-    return setUp();
-  }
-
-  test.each(KINDS)('a schedule warns if keys that are %s hide its records', async (kind) => {
-    const { cluster, connect, a, schedule, jumpTo, warnings } = await setUpOldNodes();
-    const job = schedule(a, DAILY);
-    await cluster.advance('3s');
-    await job.stop();
-    await recordJobs(a, kind);
-    await jumpTo('02T03:10');
-    schedule(await connect(), DAILY);
-    await cluster.advance('1s');
-    expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_SCHEDULE_HIDDEN .*"job".* up to 2027-03-02T03:00/)]);
-  });
-
+describe('a schedule with many records', () => {
   test('a switch from a cronJob that has run the latest tick causes no warning', async () => {
-    const { cluster, a, starts, schedule, warnings } = await setUpOldNodes();
+    const { cluster, a, starts, schedule, warnings } = await setUp();
     await recordJobs(a, 'earlier ticks');
     await a.cronJob('job', { key: '2027-02-28T03:00:00.000Z' }, () => {});
     schedule(a, DAILY);
@@ -168,7 +145,7 @@ describe('with nodes that return only the 20 latest records', () => {
   test('a month of restarts, failures, retries, batches and pauses under an unshared name causes no warning', {
     tags: 'thorough',
   }, async () => {
-    const { cluster, connect, starts, schedule, jumpTo, warnings } = await setUpOldNodes();
+    const { cluster, connect, starts, schedule, jumpTo, warnings } = await setUp();
     await cluster.advance('3s');
     for (let day = 2; day <= 31; day++) {
       await jumpTo(`${String(day).padStart(2, '0')}T03:10`);

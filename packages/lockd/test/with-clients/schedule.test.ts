@@ -213,7 +213,7 @@ describe('failures', () => {
   test('a scheduled callback can re-enter its own lock, and run nested once() jobs', async () => {
     const { cluster, a, errors, schedule, states } = await setUp();
     const nested = vi.fn<() => void>();
-    schedule(a, DAILY, () => a.withLock('job', { reentrant: true }, () => a.once('mail', { key: '1' }, nested)));
+    schedule(a, DAILY, (tick) => a.withLock('job', { reentrant: tick }, () => a.once('mail', { key: '1' }, nested)));
     await cluster.advance('3s');
     expect([nested.mock.calls.length, errors, await states()]).toEqual([1, [], ['01T03:00 finished']]);
   });

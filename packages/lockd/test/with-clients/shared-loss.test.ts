@@ -15,7 +15,6 @@ beforeEach(async () => {
 afterEach(() => cluster.close());
 
 type Body = (lock: HeldLock) => unknown;
-const REENTRANT = { reentrant: true } as const;
 const SHARED = { mode: 'shared' } as const;
 const nothing = () => {};
 const steal = (name = 'a') => rival.withLock(name, { steal: true }, () => cluster.sleep(10));
@@ -32,12 +31,12 @@ const OUTER = {
 >;
 
 const INNER: Record<string, (name: string, lock: HeldLock, body: Body) => Promise<unknown>> = {
-  implicit: (name, _, body) => client.withLock(name, REENTRANT, body),
-  explicit: (name, lock, body) => client.withLock(name, { reentrant: lock }, body),
-  endless: (name, _, body) => client.withLock(name, { ...REENTRANT, wait: Number.POSITIVE_INFINITY }, body),
-  tried: (name) => client.tryAcquire(name, REENTRANT),
-  job: (name, _, body) => client.once(name, { ...REENTRANT, key: 'inner' }, body),
-  deep: (name, _, body) => client.withLock(`${name} between`, () => client.withLock(name, REENTRANT, body)),
+  plain: (name, lock, body) => client.withLock(name, { reentrant: lock }, body),
+  endless: (name, lock, body) => client.withLock(name, { reentrant: lock, wait: Number.POSITIVE_INFINITY }, body),
+  tried: (name, lock) => client.tryAcquire(name, { reentrant: lock }),
+  job: (name, lock, body) => client.once(name, { reentrant: lock, key: 'inner' }, body),
+  deep: (name, lock, body) =>
+    client.withLock(`${name} between`, () => client.withLock(name, { reentrant: lock }, body)),
   reader: (name, _, body) => client.withLock(name, SHARED, body),
 };
 
@@ -96,21 +95,18 @@ test('a re-entry that is in flight when the session ends rejects with the loss',
   await expect(cluster.advanceUntil(entering)).rejects.toMatchObject({ reason: 'session-expired', retryable: false });
 });
 
-test.each(['implicit', 'explicit'])(
-  'a loop that retries a rejected %s re-entry lets other events run',
-  async (form) => {
-    let attempts = 0;
-    const done = client.withLock('a', async (lock) => {
-      await steal();
-      const other = vi.fn<() => void>();
-      setImmediate(other);
-      for (; other.mock.calls.length === 0 && attempts < 1000; attempts++)
-        await INNER[form]?.('a', lock, nothing).catch(nothing);
-    });
-    await expect(cluster.advanceUntil(done)).rejects.toThrow(LockLost);
-    expect(attempts).toBeLessThan(1000);
-  },
-);
+test('a loop that retries a rejected re-entry lets other events run', async () => {
+  let attempts = 0;
+  const done = client.withLock('a', async (lock) => {
+    await steal();
+    const other = vi.fn<() => void>();
+    setImmediate(other);
+    for (; other.mock.calls.length === 0 && attempts < 1000; attempts++)
+      await client.withLock('a', { reentrant: lock }, nothing).catch(nothing);
+  });
+  await expect(cluster.advanceUntil(done)).rejects.toThrow(LockLost);
+  expect(attempts).toBeLessThan(1000);
+});
 
 test('an abandoned tick records no nested job that may have stopped for its signal', async () => {
   let nested: unknown;
@@ -123,22 +119,22 @@ test('an abandoned tick records no nested job that may have stopped for its sign
   expect(await rival.once('mail', { key: 'k' }, nothing)).toMatchObject({ ran: true });
 });
 
-test.each<[string, (work: Body) => Promise<unknown>]>([
-  ['a', (work) => client.once('a', { ...REENTRANT, key: 'k' }, work)],
-  ['mail', (work) => client.once('mail', { key: 'k' }, () => client.withLock('a', REENTRANT, work))],
+test.each<[string, (work: Body, tick: HeldLock) => Promise<unknown>]>([
+  ['a', (work, tick) => client.once('a', { reentrant: tick, key: 'k' }, work)],
+  ['mail', (work, tick) => client.once('mail', { key: 'k' }, () => client.withLock('a', { reentrant: tick }, work))],
 ])("a job on %j is not recorded if a tick's maxHold aborts the signal of its re-entry", async (name, job) => {
   const untilAborted: Body = ({ signal }) => new Promise((resolve) => signal.addEventListener('abort', resolve));
-  OUTER.tick('a', { maxHold: '1s' }, () => job(untilAborted)).catch(nothing);
+  OUTER.tick('a', { maxHold: '1s' }, (tick) => job(untilAborted, tick)).catch(nothing);
   await cluster.advance('2s');
   expect(await rival.once(name, { key: 'k' }, nothing)).toMatchObject({ ran: true });
 });
 
 test("an abandoned tick's re-entry still gets the loss after close(), whose rejection would not yield", async () => {
   let nested: unknown;
-  OUTER.tick('a', { maxHold: '1s' }, async () => {
+  OUTER.tick('a', { maxHold: '1s' }, async (tick) => {
     await cluster.sleep('2s');
     await client.close();
-    nested = await client.withLock('a', REENTRANT, nothing).catch((error: unknown) => error);
+    nested = await client.withLock('a', { reentrant: tick }, nothing).catch((error: unknown) => error);
   }).catch(nothing);
   await cluster.advance('3s');
   expect(nested).toMatchObject({ reason: 'max-hold' });
@@ -169,26 +165,32 @@ test('a shared call rejects if its grant overtakes the notice of the loss after 
 describe('a call that shares no lost lock still gets one', () => {
   const afterLoss = (action: () => unknown, options: AcquireLockOptions = {}) =>
     client.withLock('a', options, () => steal().then(action));
-  const reenter = (work: Body) => client.withLock('a', REENTRANT, work);
+  const read = (work: Body) => client.withLock('a', SHARED, work);
+  const reenter = (lock: HeldLock, work: Body) => client.withLock('a', { reentrant: lock }, work);
 
   test.each<[string, (work: Body) => Promise<unknown>]>([
-    ['a retry outside the function', (work) => afterLoss(nothing).catch(() => reenter(work))],
-    ['a helper under a plain retry', (work) => afterLoss(() => client.withLock('a', () => reenter(work)))],
-    ['such a helper that is not awaited', (work) => afterLoss(() => client.withLock('a', () => void reenter(work)))],
-    ['a timer after the function', (work) => afterLoss(() => void cluster.sleep(50).then(() => reenter(work)))],
-    ['cleanup under another name', (work) => afterLoss(() => client.withLock('b', REENTRANT, work))],
-    ['another client', (work) => afterLoss(() => rival.withLock('a', REENTRANT, work))],
+    ['a retry outside the function', (work) => afterLoss(nothing, SHARED).catch(() => read(work))],
+    ['a helper under a plain retry', (work) => afterLoss(() => client.withLock('a', (lock) => reenter(lock, work)))],
+    [
+      'such a helper that is not awaited',
+      (work) => afterLoss(() => client.withLock('a', (lock) => void reenter(lock, work))),
+    ],
+    ['a timer after the function', (work) => afterLoss(() => void cluster.sleep(50).then(() => read(work)), SHARED)],
+    ['cleanup under another name', (work) => afterLoss(() => client.withLock('b', SHARED, work), SHARED)],
+    ['another client', (work) => afterLoss(() => rival.withLock('a', SHARED, work), SHARED)],
     ['a reader after a lost exclusive lock', (work) => afterLoss(() => client.withLock('a', SHARED, work))],
     [
       'a background reader',
       (work) => afterLoss(() => client.withLock('a', { ...SHARED, background: true }, work), SHARED),
     ],
-    ['a helper after a release', (work) => client.withLock('a', (lock) => lock.release().then(() => reenter(work)))],
+    ['a helper after a release', (work) => read((lock) => lock.release().then(() => read(work)))],
     [
       'a helper under an expired re-entry',
       (work) =>
-        reenter(() =>
-          client.withLock('a', { ...REENTRANT, maxHold: 500 }, () => cluster.sleep(600).then(() => reenter(work))),
+        client.withLock('a', (lock) =>
+          client.withLock('a', { reentrant: lock, maxHold: 500 }, () =>
+            cluster.sleep(600).then(() => reenter(lock, work)),
+          ),
         ),
     ],
   ])('%s', async (_, program) => {

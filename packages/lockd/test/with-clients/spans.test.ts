@@ -72,7 +72,7 @@ test('a wait has one span through a failover and a lost session, which ends befo
 
 test('re-entries, repeated jobs and Web Locks have spans, and cancelled waits cause no unhandled rejection', async () => {
   const { a, cluster, client, ended } = await setUpTracing();
-  await client.once('x', { key: 'k' }, () => client.withLock('x', { reentrant: true }, nothing));
+  await client.once('x', { key: 'k' }, (lock) => client.withLock('x', { reentrant: lock }, nothing));
   await client.once('x', { key: 'k' }, nothing);
   await client.locks.request('x', nothing);
   await a.acquire('x');

@@ -1,7 +1,7 @@
 import { ENTRY_KIND } from './entry-run.ts';
 import { invariant } from './invariant.ts';
 
-/** The data format that every released version can read. */
+/** The data format of a log that has no format entry. */
 export const FIRST_FORMAT = 1;
 const FORMAT_MAX = 255;
 

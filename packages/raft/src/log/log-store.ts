@@ -44,7 +44,7 @@ export interface LogStoreOptions {
    * synced before they are acknowledged. Default 10 ms.
    */
   readonly markerLagMs?: number;
-  /** The newest data format that this program reads. Default 1, which every version reads. */
+  /** The newest data format that this program reads. Default 1. */
   readonly latestFormat?: number;
 }
 
@@ -141,7 +141,7 @@ export class LogStore implements LogStorage {
       await marker.flush();
       const open: OpenStore = { database, marker, list, incarnation, instanceId, format, place, snapshot };
       for (const run of runs) this.#formats.write(run);
-      // An older version may have stored an entry of a newer data format without updating the identity file. Update it
+      // A directory that is marked as format 1 may have an entry of a newer data format. Update the identity file
       // now.
       if (this.formatInUse > format) await this.#stamp(open, this.formatInUse);
       this.#open = open;
@@ -276,8 +276,7 @@ export class LogStore implements LogStorage {
       const doubt = outdatedBy === undefined ? ELSEWHERE : BEHIND + outdatedBy;
       marker.moveTo(isInDoubt ? doubt : place);
       await marker.flush();
-      // Older versions do not know the "may be a copy" flag. If one of them wrote a `damaged` file, keep that file
-      // while the flag is set, so that they still refuse the directory.
+      // A `damaged` file with one of `PEER_REASONS` stands for the same doubt, and ends with it.
       if (!isInDoubt) await this.#disk.removeFile(FILES.damaged);
     });
   }
@@ -305,8 +304,8 @@ export class LogStore implements LogStorage {
   }
 
   /**
-   * Records a new data format in the identity file, before any data of that format is written. Older versions then
-   * refuse the directory as too new, instead of reporting it as damaged.
+   * Records a new data format in the identity file, before any data of that format is written. A program without that
+   * format then refuses the directory as too new, instead of reporting it as damaged.
    */
   async #stamp(open: OpenStore, format: number): Promise<void> {
     if (format > this.latestFormat) {

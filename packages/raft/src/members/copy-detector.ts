@@ -66,7 +66,7 @@ export class CopyDetector {
   /** Whether this node has had a leader without interruption since a leader cleared it of being a stale copy. */
   #isProven = false;
   #admission: { readonly by: NodeId; readonly lastIndex: LogIndex } | undefined;
-  /** Each peer's last answer to a probe. Versions before 0.3.0 do not report the `end` of their log. */
+  /** Each peer's last answer to a probe. An empty peer reports no `end`. */
   readonly #answers = new Map<NodeId, { readonly atMs: number; readonly end: LogPoint | undefined }>();
   /**
    * If this node resumed voting without being admitted by a leader: the end of the most up-to-date log that any voter
@@ -161,8 +161,7 @@ export class CopyDetector {
     if (probe.verdict === 'another-instance') return;
     this.#answers.set(from, { atMs: nowMs, end: logPointIn(probe) });
     if (probe.verdict !== 'admitted') return;
-    // Older versions do not report the leader's last index, so assume 0.
-    if (this.#admission?.by !== from) this.#admission = { by: from, lastIndex: (probe.lastIndex ?? 0) as LogIndex };
+    if (this.#admission?.by !== from) this.#admission = { by: from, lastIndex: probe.lastIndex as LogIndex };
   }
 
   /** Records that a peer has refused this node as a copy. `isElsewhere` means that the member is running elsewhere. */

@@ -8,8 +8,7 @@ export interface Standing {
   readonly voters: number;
   /** Whether this node leads, or has heard from a leader within its election timeout. */
   readonly hasLeader: boolean;
-  /** Undefined from versions before 0.5.0. */
-  readonly commitIndex?: number | undefined;
+  readonly commitIndex: number;
   /**
    * Describes the recovery from a backup or data directory that created this cluster. Undefined if it was bootstrapped.
    */
@@ -49,7 +48,7 @@ export function standingOf(
     stall.lengthMs >= electionTimeoutMs &&
     nowMs - stall.endedAtMs < STALE_LEADER_TIMEOUTS * electionTimeoutMs;
   const { origin, succession } = members.registry;
-  // Version 0.2.0 does not record a recovered cluster's `origin`, so fall back to the first index in `succession`.
+  // Format 2 does not record a recovered cluster's `origin`, so fall back to the first index in `succession`.
   const firstIndex = origin?.firstIndex ?? succession?.firstIndex;
   const state = members.isPending ? 'pending' : voters.size === 1 && voters.has(id) ? 'alone' : 'member';
   return {

@@ -72,26 +72,23 @@ export interface JoinProbe {
    * `undecided`: anything else.
    */
   readonly verdict: 'admitted' | 'another-instance' | 'undecided';
-  /**
-   * Index of the sender's last log entry. A leader that admits an empty directory sends its commit index instead.
-   * Undefined from older versions.
-   */
-  readonly lastIndex?: number | undefined;
-  /** Term of the sender's last entry. Undefined from an empty node, and from versions before 0.3.0. */
+  /** Index of the sender's last log entry. A leader that admits an empty directory sends its commit index instead. */
+  readonly lastIndex: number;
+  /** Term of the sender's last entry. Undefined from an empty node. */
   readonly lastTerm?: number | undefined;
   /** An operator has forced the sender to bootstrap the cluster without waiting for every initial member. */
   readonly isToldToFound?: boolean | undefined;
   /**
-   * The sender's first log index, if its log has only the bootstrap snapshot. 0 if the sender has no log yet and can
-   * adopt a peer's first index. Undefined if it cannot adopt one. A sender with only that snapshot reports the phase
-   * `used`, because older versions would bootstrap a second cluster together with a `fresh` node.
+   * The sender's first log index, if its log has only the bootstrap snapshot. Otherwise 0, or undefined without the
+   * option `firstIndex`. A sender with only that snapshot reports the phase `used`, because a node without that option
+   * would bootstrap a second cluster together with a `fresh` node.
    */
   readonly beginning?: number | undefined;
 }
 
-/** Returns the entry that a probe reports. Undefined from an empty node, and from versions before 0.3.0. */
+/** Returns the entry that a probe reports. Undefined from an empty node. */
 export function logPointIn({ lastIndex, lastTerm }: JoinProbe): LogPoint | undefined {
-  if (lastIndex === undefined || lastTerm === undefined) return undefined;
+  if (lastTerm === undefined) return undefined;
   return { index: lastIndex as LogIndex, term: lastTerm as Term };
 }
 
@@ -126,12 +123,11 @@ export type PeerVerdict =
   | { readonly accept: true }
   /**
    * `superseded` means that the peer's data directory is an outdated copy: this node has seen a later start of it.
-   * `removed` means that the directory belonged to a removed member. Never send `rolled-back`, which only older
-   * versions use: on receiving it, they permanently mark their directory as damaged.
+   * `removed` means that the directory belonged to a removed member.
    */
   | {
       readonly accept: false;
-      readonly code: 'another-cluster' | 'another-instance' | 'rolled-back' | 'superseded' | 'removed';
+      readonly code: 'another-cluster' | 'another-instance' | 'superseded' | 'removed';
       readonly reason: string;
     };
 
@@ -146,7 +142,7 @@ export interface TransportHandler {
   /** Called once per handshake. The transport closes a refused link after sending the peer the code and the reason. */
   onPeerIdentity(peer: NodeId, identity: PeerIdentity): PeerVerdict;
   /**
-   * A peer has refused this node's handshake and closed the link. The codes `superseded`, `rolled-back` and
+   * A peer has refused this node's handshake and closed the link. The codes `superseded` and
    * `already-running` (the peer is connected to another process with the same directory) make this node suspect that
    * its directory is a copy. `removed` sets the node's condition until a leader contacts it.
    */

@@ -38,7 +38,7 @@ function contentOf(runs: readonly EntryRun[]): string[] {
 }
 
 describe('log blocks', () => {
-  test('a block of log entries encodes to the same bytes as in earlier releases', () => {
+  test('a block of log entries encodes to the bytes of format 1', () => {
     const run = runOf(7, term(3), [Uint8Array.of(1, 2, 3), Uint8Array.of(1, 9)]);
     const { record, digest } = encodeBlock([run], term(2), Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8));
     const hex = [

@@ -35,7 +35,7 @@ const write = (storage: LogStorage, run: EntryRun): Promise<void> =>
   storage.persist({ write: 1, hardState: undefined, runs: [run], term: run.term, lastIndex: run.lastIndex });
 
 describe('a data directory', () => {
-  test('once a log has an entry of a new data format, older versions refuse its directory with STORAGE_FORMAT_NEWER', async () => {
+  test('once a log has an entry of a new data format, a program without that format refuses its directory with STORAGE_FORMAT_NEWER', async () => {
     const storage = await open(2);
     await write(storage, runOf(1, term(1), [Uint8Array.of(1, 1), formatEntry(2)]));
     await storage.close();
@@ -55,7 +55,7 @@ describe('a data directory', () => {
     expect(await verifyDirectory(directory, 1)).toMatchObject({ type: 'whole', lastIndex: 1 });
   });
 
-  test('once a snapshot of a new data format is installed, older versions refuse the directory with STORAGE_FORMAT_NEWER', async () => {
+  test('once a snapshot of a new data format is installed, a program without that format refuses the directory with STORAGE_FORMAT_NEWER', async () => {
     const registry = new Registry();
     registry.apply(runOf(1, term(1), [formatEntry(2)]));
     const storage = await open(2);

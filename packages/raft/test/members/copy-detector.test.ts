@@ -213,7 +213,7 @@ describe('a data directory that has lost acknowledged entries', () => {
 });
 
 describe('data directories written by early releases', () => {
-  test('a data directory from an older release, which recorded no inode number, is not treated as a copy', async () => {
+  test('a data directory of format 1 that has no inode number is not treated as a copy', async () => {
     const { cluster, follower } = await founded();
     const { disk } = cluster.members.get(follower)!;
     move(cluster, follower);
@@ -229,7 +229,7 @@ describe('data directories written by early releases', () => {
     'n3 says that this data directory was rolled back to an older copy: n1 comes with start 2, after start 3',
     'the log ends at index 12, but n2 knows that 14 was acknowledged',
   ])(
-    'a node serves again, once a leader admits it, if an older release marked its directory as damaged only on a peer’s claim (stored reason: "%s")',
+    'a node serves again, once a leader admits it, if its directory of format 1 is marked as damaged only on a peer’s claim (stored reason: "%s")',
     async (words) => {
       const { cluster, follower } = await founded();
       cluster.end(follower, 'kill');
@@ -246,7 +246,7 @@ describe('data directories written by early releases', () => {
     },
   );
 
-  test('a corrupt data directory stays marked as damaged, even if an older release set the mark only because of a peer’s claim', async () => {
+  test('a corrupt data directory stays marked as damaged, even if its mark of format 1 rests only on a peer’s claim', async () => {
     const { cluster, follower } = await founded();
     cluster.end(follower, 'kill');
     const { disk } = cluster.members.get(follower)!;

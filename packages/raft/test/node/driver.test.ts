@@ -34,21 +34,6 @@ async function alone(options: Parameters<typeof openNode>[2] = {}): Promise<{
   return { clock, disk, storage, node };
 }
 
-test('a cluster commits through a transport that lacks `sendNow`, as those written for 0.3 do', async () => {
-  const cluster = new Cluster();
-  const complete = cluster.network.transport.bind(cluster.network);
-  cluster.network.transport = (from) => {
-    const transport = complete(from);
-    Reflect.deleteProperty(transport, 'sendNow');
-    return transport;
-  };
-  const leader = await cluster.startAll();
-  await cluster.clock.advance(500);
-  propose(leader, 'a');
-  await cluster.clock.advance(500);
-  expect(cluster.nodes.map(({ machine }) => machine.texts)).toEqual([['a'], ['a'], ['a']]);
-});
-
 test('a sole voter becomes leader after a restart without waiting for the election timeout', async () => {
   const id = nodeId('n1');
   const cluster = new Cluster({ initialCluster: [id] });
@@ -465,7 +450,7 @@ describe('disk faults', () => {
     const leader = await cluster.startAll();
     const victim = cluster.nodes.find((node) => node !== leader)!;
     delayMs = 20;
-    victim.driver.handler.onRefused(leader.id, 'rolled-back', 'seen start 3');
+    victim.driver.handler.onRefused(leader.id, 'superseded', 'seen start 3');
     await cluster.clock.settle();
     delayMs = 0;
     let isStopped = false;
@@ -651,22 +636,6 @@ describe('bootstrap and membership', () => {
       await cluster.clock.advance(10_000);
       expect(conditions(cluster)).toEqual(['joining', 'joining']);
     });
-
-    test('if one initial member runs an older release, a majority bootstraps the cluster after waiting five seconds for the missing members', async () => {
-      const cluster = new Cluster();
-      cluster.network.filter = (from, _to, payload) => {
-        if (from === 'n1' && payload.kind === 'probe') {
-          const { lastIndex: _, isToldToFound: __, ...ofFirstVersion } = payload.probe;
-          Object.assign(payload, { probe: ofFirstVersion });
-        }
-        return true;
-      };
-      for (const id of ['n1', 'n2']) await cluster.start(id);
-      await cluster.clock.advance(4000);
-      expect(cluster.members.get('n2')?.node?.driver.condition()).toBe('joining');
-      await cluster.clock.advance(2000);
-      expect(cluster.members.get('n2')?.node?.driver.condition()).toBe('serving');
-    });
   });
 
   test('nodes with different initial cluster lists do not bootstrap', async () => {
@@ -788,7 +757,7 @@ describe('bootstrap and membership', () => {
     cluster.network.filter = () => false;
     const identity = { ...leader.driver.identity()!, clusterId: 'foreign' };
     const answer = { type: 'join-answer', phase: 'used', verdict: 'undecided', bootstrapHash: undefined } as const;
-    driver.handler.onProbe(leader.id, { ...answer, identity });
+    driver.handler.onProbe(leader.id, { ...answer, identity, lastIndex: 1 });
     driver.handler.onMessage({
       type: 'heartbeat',
       from: leader.id,

@@ -586,10 +586,9 @@ const DEPOSITS = {
       const under = (name: string, given: object, inner: Step): Step => {
         return { call: 'withLock', name, workMs: 0, options: given, body: [inner] };
       };
-      const isImplicit = path !== 'reentrant: lock' && scope.actor.options.trackHolding !== false;
       let write: Step = { call: 'writeBalance' };
-      if (path !== 'direct') write = under('account', { reentrant: isImplicit || 'enclosing' }, write);
-      if (path === 'two deep' && isImplicit) write = under('ledger', { mode: 'shared' }, write);
+      if (path === 'two deep') write = under('account', { reentrant: 'enclosing' }, write);
+      if (path !== 'direct') write = under('account', { reentrant: 'enclosing' }, write);
       const body = [{ call: 'readBalance', rival }, { call: 'sleep', ms }, write];
       const own = {
         withLock: { options },

@@ -124,7 +124,7 @@ export class Observer implements Witness {
     this.#event(`${describe(request)} is asked`);
     this.#requests.set(request, Number.POSITIVE_INFINITY);
     this.#waiting.add(request);
-    if (this.#isReentry(request)) this.#reentries.add(request);
+    if (request.options.reentrant !== undefined) this.#reentries.add(request);
     if (request.key !== undefined) {
       const around = request.enclosing.map((grant) => this.#seen.get(grant) as Seen);
       this.#aroundJobs.set(
@@ -435,15 +435,6 @@ export class Observer implements Witness {
 
   #runsOf(job: string): [JobRun, { recordedMs?: number }][] {
     return [...this.#runs].filter(([run]) => jobOf(run.grant.request, run.key) === job);
-  }
-
-  #isReentry({ options: { reentrant }, enclosing, names }: Request): boolean {
-    const isReliedOn = (grant: Grant): boolean =>
-      grant.request.isTracked &&
-      grant.request.names.includes(names[0] as string) &&
-      grant.lock?.state !== 'released' &&
-      this.#seen.get(grant)?.isInBody === true;
-    return reentrant === 'enclosing' || (reentrant === true && enclosing.some(isReliedOn));
   }
 
   #rootOf({ request, lock }: Grant): Seen | undefined {

@@ -149,7 +149,7 @@ export async function underLock<Options extends RequestOptions, Result>(
     }
   };
   const { reentrant, ...others } = withSignal(scope, options);
-  const real = { ...others, ...(reentrant !== undefined && { reentrant: outer ?? true }) };
+  const real = { ...others, ...(reentrant !== undefined && { reentrant: outer }) };
   stage.witness.asked?.(request);
   try {
     const result = await call({ name: ownNames[0] as string, options: real as unknown as RealOptions<Options>, body });
@@ -256,9 +256,7 @@ function validOptions<Options extends RequestOptions>(
   names: readonly string[],
 ): Options {
   const options: { -readonly [Key in keyof RequestOptions]: RequestOptions[Key] } = { ...given };
-  const canReenter =
-    options.reentrant === true ? scope.actor.options.trackHolding !== false : scope.grants[0]?.lock !== undefined;
-  if (!canReenter) delete options.reentrant;
+  if (scope.grants[0]?.lock === undefined) delete options.reentrant;
   if (options.mode === 'shared') delete options.steal;
   if (options.wait === 0 && options.steal !== undefined) options.steal = true;
   // The SDK logs a warning if `timeout` is given without `wait`.

@@ -181,7 +181,7 @@ export class Operator {
 
   /** Returns the names of the running nodes that would make `lockd recover` refuse the backup. */
   async livingPeers(internet: Internet): Promise<readonly string[]> {
-    const { peerAddresses = [] } = await this.readBackup();
+    const { peerAddresses } = await this.readBackup();
     const party = { host: 'operator', process: this.#process, usesPromises: true };
     const dial = (address: string): FrameSocket =>
       internet.dial(party, address.slice(0, address.indexOf(':')), address);

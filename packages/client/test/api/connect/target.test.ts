@@ -83,9 +83,10 @@ describe('the target of `connect`', () => {
   });
 
   test('connect() accepts the endpoints as a string or an array instead of an options object', async () => {
-    const open = connect as unknown as (endpoints: string | readonly string[] | null) => Promise<unknown>;
-    for (const endpoints of ['a;b', ['a;b']]) await expect(open(endpoints)).rejects.toThrow(/cannot contain ";"/);
-    await expect(open(null)).rejects.toThrow(/connect needs `endpoints`.*LOCKD_ENDPOINTS/);
+    for (const endpoints of ['a;b', ['a;b']]) await expect(connect(endpoints)).rejects.toThrow(/cannot contain ";"/);
+    await expect(connect({ endpoints: 'a;b' })).rejects.toThrow(/cannot contain ";"/);
+    for (const call of [() => connect(), () => connect(null as never)])
+      await expect(call()).rejects.toThrow(/connect needs `endpoints`.*LOCKD_ENDPOINTS/);
   });
 
   test('connect() passes the endpoints to a custom transport without parsing them', () => {

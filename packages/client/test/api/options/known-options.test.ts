@@ -83,12 +83,6 @@ test('the error for a boolean option with a value of another type names the opti
   expect(() => checkOptions('acquire', { background: 'true' }, true)).toThrow(
     '`background` must be true or false, not "true"',
   );
-  expect(() => checkOptions('acquire', { steal: 'true' }, true)).toThrow(
-    "`steal` must be true, false or a duration like '30s'",
-  );
-  // These values have never enabled stealing.
-  for (const steal of ['0s', 0]) expect(() => checkOptions('acquire', { steal }, true)).toThrow(/'30s', not "?0/);
-  checkOptions('acquire', { steal: '30s' }, true);
   checkOptions('acquire', { steal: true, background: undefined }, true);
 });
 
@@ -147,4 +141,14 @@ test('a client event listener that throws, or is not a function, causes a proces
   expect(said().slice(1)).toEqual([
     expect.stringMatching(/event listener threw.*logger\.wran is not a function\n +at /),
   ]);
+});
+
+test.each(['true', 'yes', '', 0, '0s', Number.NaN, {}])('`steal: %o` is refused, not ignored', async (steal) => {
+  const { world, cluster, client } = await connected();
+  const options = { steal: steal as never };
+  const results = [outcome(client.acquire('a', options)), outcome(client.acquireAll(['a'], options))];
+  await world.settle();
+  const message = expect.stringContaining("`steal` must be true, false or a duration like '30s'");
+  for (const { error } of results) expect(error).toMatchObject({ code: 'LOCKD_INVALID', message });
+  expect([cluster.sent('acquire'), said()]).toEqual([[], []]);
 });

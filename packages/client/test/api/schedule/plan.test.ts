@@ -362,12 +362,22 @@ describe('the records of an hourly job', () => {
   });
 
   test.each<[string, number, string[], object]>([
-    ['a failure on 0.4', 0.5, [own(0), ...keys.run(0, 'failed')], { ended: NOW, attempt: 1, failing: NOW }],
-    ['a success on 0.4', 1.5, [own(1, { failing: NOW }), ...keys.run(1)], { ended: hour(1), failing: undefined }],
-    ['a success that 0.5 has dropped', 1.5, [...keys.run(0), ...keys.run(1, 'failed'), own(2)], { succeeded: NOW }],
+    ['a failure that it lacks', 0.5, [own(0), ...keys.run(0, 'failed')], { ended: NOW, attempt: 1, failing: NOW }],
+    [
+      'a success after its failure',
+      1.5,
+      [own(1, { failing: NOW }), ...keys.run(1)],
+      { ended: hour(1), failing: undefined },
+    ],
+    ['an earlier success that it lacks', 1.5, [...keys.run(0), ...keys.run(1, 'failed'), own(2)], { succeeded: NOW }],
     ['a success whose records have expired', 9.5, [own(10, { succeeded: NOW })], { succeeded: NOW }],
     ['an error, until another run ends', 0.5, [...keys.run(0, 'failed'), own(1, FAILED)], FAILED],
-    ['another failure on 0.4', 1.5, [own(1, FAILED), ...keys.run(1, 'failed')], { error: undefined, code: undefined }],
+    [
+      'another failure that it lacks',
+      1.5,
+      [own(1, FAILED), ...keys.run(1, 'failed')],
+      { error: undefined, code: undefined },
+    ],
     [
       '--fail-tick after an interruption',
       2.5,
@@ -375,7 +385,7 @@ describe('the records of an hourly job', () => {
       { ended: hour(1), failing: hour(1), error: undefined },
     ],
     [
-      'a runNow() on 0.5 after --fail-tick',
+      'a runNow() after --fail-tick',
       1.5,
       [...keys.run(0, 'failed'), noteKey({ type: 'ran-now', tick: hour(1), ms: 1 }), own(2)],
       { failing: undefined, succeeded: hour(1) },
@@ -389,8 +399,10 @@ describe('the records of an hourly job', () => {
     expect(existsNoteOf(situationAt(now, ...records))).toMatchObject(note);
   });
 
-  test('need no new note after 0.5 has dropped the last success', () => {
-    expect(isNoteCurrent(situationAt(0.5, ...keys.run(0), own(1, { ended: NOW, attempt: 1 })))).toBe(true);
+  test('need one new note if the stored one lacks the last success', () => {
+    const isCurrent = (more: object) =>
+      isNoteCurrent(situationAt(0.5, ...keys.run(0), own(1, { ended: NOW, attempt: 1, ...more })));
+    expect([isCurrent({}), isCurrent({ succeeded: NOW })]).toEqual([false, true]);
   });
 
   test('let a missed first tick be made up, unless the instance is done with it', () => {

@@ -157,7 +157,7 @@ describe('a run', () => {
   test('that is abandoned loses its re-entries, and the client keeps its other locks', async () => {
     const { world, client, schedule } = await setUp({ releaseTimeout: 100 });
     const locks = [await soon(world, client.acquire('other'))];
-    const body = async () => locks.push(await client.acquire('job', { reentrant: true })) && never();
+    const body = async (tick: Tick) => locks.push(await client.acquire('job', { reentrant: tick })) && never();
     schedule(DAILY, body, { maxHold: '1s' });
     await world.advance(2200);
     expect(locks.map(({ held }) => held)).toEqual([true, false]);

@@ -28,30 +28,30 @@ export interface StatusRow {
   readonly sessions: number | null;
   readonly held: number | null;
   readonly waiting: number | null;
-  /** The node's lockd version. `version`, `level` and `latestLevel` are null if the node runs 0.1. */
+  /** The node's lockd version. This and the following fields are null if the node is unreachable. */
   readonly version: string | null;
   /** The current cluster level. `latestLevel` is the highest level that this node supports. */
   readonly level: number | null;
   readonly latestLevel: number | null;
-  /** Whether the node is ready, and the members that it is connected to. Both are null before 0.3.0. */
+  /** Whether the node is ready, and the members that it is connected to. */
   readonly ready: boolean | null;
   readonly peers: readonly string[] | null;
-  /** The node's warnings about a possible split brain. Null before 0.3.0. */
+  /** The node's warnings about a possible split brain. */
   readonly warnings: readonly string[] | null;
-  /** Everything that is wrong with the node. Absent if it is unreachable, and before 0.4.0. */
+  /** Everything that is wrong with the node. Absent if it is unreachable. */
   readonly conditions?: NodeStatus['conditions'];
-  /** Number of committed entries that the node has not stored yet. Null unless the leader runs 0.3.0 or later. */
+  /** Number of committed entries that the node has not stored yet. Null without the leader's answer. */
   readonly lag: number | null;
-  /** Recent duration of a log write, recent delay of the event loop, and free disk space. Null before 0.3.0. */
+  /** Recent duration of a log write, recent delay of the event loop, and free disk space. */
   readonly syncMs: number | null;
   readonly eventLoopDelayMs: number | null;
   readonly freeBytes: number | null;
   /**
    * Recent round-trip time to the leader. For the leader itself, or if there is no leader, the time to reach the
-   * nearest quorum. Null before 0.3.0.
+   * nearest quorum.
    */
   readonly roundTripMs: number | null;
-  /** Recent round trips in milliseconds, by the name of the peer. Null before 0.3.0. */
+  /** Recent round trips in milliseconds, by the name of the peer. */
   readonly roundTrips: Readonly<Record<string, number>> | null;
   /** Set if the node is an instance started by `embed()`. */
   readonly instance?: true;

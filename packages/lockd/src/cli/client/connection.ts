@@ -1,4 +1,4 @@
-import { type ConnectOptions, connect, endpointsFrom, type LockClient, LockdError } from '@lockd/client';
+import { type ConnectOptions, connect, type LockClient, LockdError } from '@lockd/client';
 import { keepAlive } from '../../support/clock.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { printError } from '../common/output.ts';
@@ -15,7 +15,7 @@ export async function connectFor(settings: Settings, more: Partial<ConnectOption
     type === 'list' || usesDefaultEndpoints(settings) ? await endpointsOf(settings) : givenEndpoints(settings);
   try {
     return await connect({
-      endpoints: type === 'kubernetes' ? endpointsFrom(() => endpointsOf(settings)) : endpoints,
+      endpoints: type === 'kubernetes' ? () => endpointsOf(settings) : endpoints,
       clusterId,
       clientName: 'lockd-cli',
       ...(credentialsFile === undefined ? { credentials } : { credentialsFile }),

@@ -14,17 +14,16 @@ interface Member {
   readonly reachable: boolean;
   readonly peer: string | null;
   readonly client: string | null;
-  /** The address that the member itself advertises. Absent before 0.15.0. */
-  readonly advertisedPeer?: string | null;
+  /** The address that the member itself advertises. */
+  readonly advertisedPeer: string | null;
   /** ID of the member's data directory. Null until the log registers one. */
   readonly instance: string | null;
-  /** Whether that directory is known to have been removed before. Absent before 0.15.0. */
-  readonly isReadmitted?: boolean;
+  /** Whether that directory is known to have been removed before. */
+  readonly isReadmitted: boolean;
   readonly progress: number;
   readonly lag: number;
-  /** Absent before 0.3.0, as is `isStalled`. */
-  readonly matchIndex?: number;
-  readonly isStalled?: boolean;
+  readonly matchIndex: number;
+  readonly isStalled: boolean;
 }
 
 const POLL_MS = 200;
@@ -39,7 +38,7 @@ export async function listMembers(settings: Settings): Promise<number> {
     ...members.map((member) => [
       printable(member.name, 'name'),
       member.isLeader ? 'voter, leader' : member.role,
-      member.isStalled === true ? 'stalled' : member.reachable ? 'connected' : 'not connected',
+      member.isStalled ? 'stalled' : member.reachable ? 'connected' : 'not connected',
       describeLog(member),
       shownAddress(member.peer),
       shownAddress(member.client),
@@ -128,7 +127,7 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
   const place = advertised === undefined ? '' : ` at ${shownAddress(advertised)}`;
   if (isSame && peer !== member?.peer && peer !== advertised) {
     let message = `${name} was not replaced: the node with the old data directory still runs${place}, and has its vote back. To replace it, ${remedy}`;
-    // The other members must keep dialing this voter where it runs. A leader before 0.15 does not report that place.
+    // The other members must keep dialing this voter where it runs. The leader may not know that place yet.
     if (typeof member?.peer === 'string' && (advertised ?? member.peer) === member.peer) {
       await askCluster(settings, 'member-add', { name, peer: member.peer, client: member.client });
       if (advertised === undefined)
@@ -206,7 +205,7 @@ function addressesOf(settings: Settings, peer: string): { readonly peer: string;
   return { peer, client };
 }
 
-/** Formats an address for output. It is escaped, because older nodes stored addresses without validating them. */
+/** Formats an address for output. It is escaped, because a stored log may have addresses that were not validated. */
 function shownAddress(address: string | null): string {
   return address === null ? '-' : printable(withoutSecrets(address), 'name');
 }

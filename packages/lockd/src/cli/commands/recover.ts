@@ -111,7 +111,6 @@ async function writeCluster(dataDir: string, cluster: NewCluster, owner: Owner |
 async function sourceIfUnnamed(path: string, settings: Settings): Promise<RecoverySource | undefined> {
   if (settings.text('name') !== undefined || settings.text('initial-cluster') !== undefined) return undefined;
   return await readSource(resolve(path)).catch((error: unknown) => {
-    // Every release exits with the code of a usage error here.
     throw error instanceof RecoverySourceError ? usage(error.message) : error;
   });
 }
@@ -164,7 +163,7 @@ async function oldAddresses(source: RecoverySource, { members }: Target, setting
   const given = settings.text('endpoints') === undefined ? [] : await endpointsOf(settings);
   return {
     clients: new Set([...source.clientAddresses.values(), ...given]),
-    peers: [...(source.peerAddresses ?? []), ...members],
+    peers: [...source.peerAddresses, ...members],
   };
 }
 

@@ -17,7 +17,7 @@ import {
   statusExitCode,
 } from '../client/cluster-status.ts';
 import { endpointsOf, peersOf, usesDefaultEndpoints } from '../client/target.ts';
-import { print, printError, printJson, table } from '../common/output.ts';
+import { print, printJson, table } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { accessWarnings, describeUsage } from './status-access.ts';
 
@@ -28,10 +28,6 @@ export async function showStatus(settings: Settings): Promise<number> {
   const areDefaults = usesDefaultEndpoints(settings);
   const endpoints = await endpointsOf(settings);
   const access = accessOf(settings);
-  if (access.credentialsFile !== undefined && access.credentials?.trim().startsWith('#') === true)
-    printError(
-      'lockd: a line of --credentials-file begins with # and is sent as the auth token, which is deprecated: delete it, or put it in double quotes to keep it',
-    );
   const status = await clusterStatus(endpoints, access, realClock, areDefaults);
   // Import on demand, because only --check needs the SDK, which is slow to load.
   const { check, exitCode } = settings.flag('check')
@@ -106,7 +102,7 @@ function mayHideQuorum({ nodes }: ClusterStatus): boolean {
  */
 function warningsOf({ nodes, leader }: ClusterStatus): string[] {
   const warnings = nodes.flatMap((node) => node.warnings ?? []);
-  // Compare the access files here, because that also covers nodes before 0.4.0, and can show the files' hashes.
+  // Compare the access files here, because that can show the files' hashes.
   const compared = accessWarnings(nodes);
   const reports = nodes.map(({ name, reason, conditions }) => ({
     name,

@@ -82,8 +82,8 @@ function readByProcess(path: string): MarkerReading | undefined {
 }
 
 /**
- * Writes this process's ID to the `starting` file. It is a symbolic link whose target is the ID, because lockd 0.3
- * reads no other form. Where links are not permitted, as on Windows, it is a regular file.
+ * Writes this process's ID to the `starting` file. It is a symbolic link whose target is the ID, which appears
+ * together with its content. Where links are not permitted, as on Windows, it is a regular file.
  */
 function writePid(path: string): void {
   try {

@@ -77,7 +77,7 @@ export class ControlConnection extends RequestConnection {
     return answer;
   }
 
-  /** Reads the commit index from the instance's status, where every version has it. */
+  /** Reads the commit index from the instance's status. */
   commit(): Promise<Commit> {
     const isCommit = (value: unknown): value is Commit => isCount((value as Partial<Commit> | null)?.commitIndex);
     return this.send((id) => ['status', id], ANSWER_TIMEOUT_MS, isCommit);

@@ -37,7 +37,7 @@ export function readDirectoryId(dataDir: string): string {
   }
 }
 
-/** Returns the address at which the directory's last instance has listened. Undefined before version 0.5. */
+/** Returns the address at which the directory's last instance has listened. Undefined if the stored ID has none. */
 export function hostIn(directoryId: string): string | undefined {
   return /^[\w-]+@(\S+)/.exec(directoryId)?.[1];
 }

@@ -24,8 +24,8 @@ const HEADROOM = 1.25;
 export interface Backup {
   readonly path: string;
   readonly source: RecoverySource;
-  /** See `budgetForRecovery`. Absent if a copy of lockd 0.9 in this process has read the backup. */
-  readonly neededBytes?: number;
+  /** See `budgetForRecovery`. */
+  readonly neededBytes: number;
 }
 
 /** Returns the lines that state what a restore keeps and loses. */
@@ -59,7 +59,7 @@ export function* piecesOf({ source: { table } }: Backup): Generator<string, void
 /** Returns why these instances have no room for a backup, if so. The smallest budget of any member limits a cluster. */
 export function whyTooLarge(neededBytes: number, reports: readonly Report[]): string | undefined {
   const small = reports.flatMap(({ client, isLeaving, tableBudgetBytes = Number.POSITIVE_INFINITY }) =>
-    isLeaving === true || tableBudgetBytes >= neededBytes
+    isLeaving || tableBudgetBytes >= neededBytes
       ? []
       : `${addressOf(client)} has ${Math.floor(tableBudgetBytes / MIB)} MiB`,
   );

@@ -52,12 +52,12 @@ export function keyedAcquire(state: TableState, command: CommandOf<'keyedAcquire
   };
   const known = state.byKey.get(key);
   if (key === '' || wanted.leaseMs === 0) {
-    state.sink.keyedAnswered?.(0, attempt, INVALID);
+    state.sink.keyedAnswered(0, attempt, INVALID);
   } else if (known?.request !== undefined) {
     const answer = repeat(state, known, known.request, attempt, wanted);
-    state.sink.keyedAnswered?.(known.id, attempt, answer);
+    state.sink.keyedAnswered(known.id, attempt, answer);
   } else if (known !== undefined || state.endedKeys.has(key)) {
-    state.sink.keyedAnswered?.(0, attempt, ENDED);
+    state.sink.keyedAnswered(0, attempt, ENDED);
   } else {
     const result = begin(state, wanted, () => {
       const lock = new KeyedLock(state.index, key, '', [], state.footprint);
@@ -65,11 +65,11 @@ export function keyedAcquire(state: TableState, command: CommandOf<'keyedAcquire
       return lock;
     });
     if (!(result instanceof LockRequest)) {
-      state.sink.keyedAnswered?.(0, attempt, result);
+      state.sink.keyedAnswered(0, attempt, result);
       return;
     }
     if (!result.isGranted) (result.session as KeyedLock).attempt = attempt;
-    state.sink.keyedAnswered?.(state.index, attempt, result.isGranted ? held(result) : WAITING);
+    state.sink.keyedAnswered(state.index, attempt, result.isGranted ? held(result) : WAITING);
   }
 }
 
@@ -195,7 +195,7 @@ export function keyedExtend(state: TableState, key: string, attempt: number, lea
   const request = state.byKey.get(key)?.request;
   const isHeld = request?.isGranted === true;
   const answer = isHeld ? extendAtLeast(state, request, leaseMs) : NOT_HELD;
-  state.sink.keyedAnswered?.(isHeld ? request.session.id : 0, attempt, answer);
+  state.sink.keyedAnswered(isHeld ? request.session.id : 0, attempt, answer);
 }
 
 /**
@@ -215,7 +215,7 @@ function extendAtLeast(state: TableState, request: LockRequest, leaseMs: number)
   }
   extra.generation++;
   noteLease(state, leaseMs);
-  state.sink.keyedExtended?.(request.session.id, request.name, leaseMs, restMs, extra.generation);
+  state.sink.keyedExtended(request.session.id, request.name, leaseMs, restMs, extra.generation);
   return held(request);
 }
 
@@ -231,7 +231,7 @@ export function keyedRelease(state: TableState, key: string, attempt: number): v
   const isHeld = lock?.request?.isGranted === true;
   if (lock !== undefined) end(state, lock);
   state.rememberEndedKey(key);
-  state.sink.keyedAnswered?.(lock?.id ?? 0, attempt, { type: 'released', isHeld });
+  state.sink.keyedAnswered(lock?.id ?? 0, attempt, { type: 'released', isHeld });
 }
 
 /** Ends a keyed lock for its owner. After a steal, this frees the names that are still reserved for it. */
@@ -250,7 +250,7 @@ export function keyedDetach(state: TableState, key: string, attempt: number): vo
   const lock = state.byKey.get(key);
   if (lock?.request?.isGranted !== false || lock.attempt !== attempt) return;
   setDetached(state, lock, lock.request, true);
-  state.sink.keyedAnswered?.(lock.id, attempt, DETACHED);
+  state.sink.keyedAnswered(lock.id, attempt, DETACHED);
 }
 
 /**
@@ -264,7 +264,7 @@ export function expireKeyedWait(state: TableState, id: number, term: number, gen
   if (isVoid(state, term, isCurrent) || lock === undefined || request === undefined) return;
   const answer = blockerOf(state, request);
   endWaiting(state, request, 'wait-timeout');
-  state.sink.keyedAnswered?.(id, lock.attempt, { ...answer, type: 'timeout' });
+  state.sink.keyedAnswered(id, lock.attempt, { ...answer, type: 'timeout' });
 }
 
 function held({ token, extra }: LockRequest): KeyedAnswer {

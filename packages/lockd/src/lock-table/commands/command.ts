@@ -12,7 +12,7 @@ import { hasShape } from './shape.ts';
 const packr = new Packr({ useRecords: false });
 
 /**
- * Rules for reading the log and snapshots. The reader must decode these bytes as released versions do, because all
+ * Rules for reading the log and snapshots. The reader must never decode these bytes differently, because all
  * replicas have to reach the same state. Only the extension types of msgpackr are not read: no version has written
  * them, and some hundred bytes of them can take a minute.
  */
@@ -90,7 +90,7 @@ function isCommand(value: unknown): value is Command {
 }
 
 /**
- * Returns the field types of the log command with the opcode `op`. Like released versions, this also accepts '3' or [3]
+ * Returns the field types of the log command with the opcode `op`. By a rule of format 1, this also accepts '3' or [3]
  * for the opcode 3, and such a malformed command is applied as `close`. No version writes such an entry, but all
  * replicas must treat it alike.
  */

@@ -101,7 +101,7 @@ export class AnswerWindow {
   /** Visits the stored responses by ascending `seq`. */
   forEach(visit: (seq: number, answer: Answer) => void): void {
     const length = this.#slots.length;
-    // Logs of the first release may have numbers up to 2^53 - 1. At 2^53 `seq++` changes nothing, so the loop would not
+    // Logs of format 1 may have numbers up to 2^53 - 1. At 2^53 `seq++` changes nothing, so the loop would not
     // end.
     const last = Math.min(this.acked + length, Number.MAX_SAFE_INTEGER);
     for (let seq = this.acked + 1; seq <= last; seq++) {

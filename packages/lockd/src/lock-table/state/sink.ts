@@ -95,12 +95,12 @@ export interface TableSink extends Partial<LockObserver> {
    * there is none. A waiter's grant is reported by `granted`, with the lock's id as session and `KEYED_HANDLE` as
    * handle.
    */
-  keyedAnswered?(lock: number, attempt: number, answer: KeyedAnswer): void;
+  keyedAnswered(lock: number, attempt: number, answer: KeyedAnswer): void;
   /**
    * Called when a keyed lock is extended. Its lease now lasts at least `lengthMs`, and ends no earlier than before. A
    * new leader that does not know the previous deadline uses `restMs`, which is long enough for both conditions.
    */
-  keyedExtended?(lock: number, name: string, lengthMs: number, restMs: number, generation: number): void;
+  keyedExtended(lock: number, name: string, lengthMs: number, restMs: number, generation: number): void;
 
   /**
    * A deadline that the leader tracks was started, or restarted with another length. {@link DeadlineKind} describes

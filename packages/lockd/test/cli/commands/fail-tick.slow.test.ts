@@ -15,15 +15,15 @@ vi.mock('@lockd/client/for-embed', async (original) => {
   return { ...sdk, connectFor: vi.fn<typeof connectFor>(sdk.connectFor) };
 });
 
-describe.each(['0.4.0', '0.5.0'])('beside %s', { timeout: 120_000 }, (version) => {
-  const release = new Release(version);
+describe('beside the last release', { timeout: 120_000 }, () => {
+  const release = new Release();
   afterAll(() => release.remove());
 
   test('a tick that its instances keep restarting is stuck, and after --fail-tick the due tick runs', async () => {
     const { cluster, a: operator, connect, schedule, starts, errors, jumpTo } = await setUp();
     const start = async (): Promise<current.LockClient> => {
       const old = await release.client();
-      vi.mocked(connectFor).mockImplementationOnce((_, options) => old.connect(options as current.ConnectOptions));
+      vi.mocked(connectFor).mockImplementationOnce((_, options) => old.connect(options));
       const client = await cluster.advanceUntil(connect());
       schedule(client, '0 * * * *', (tick) => tick.scheduledAt.getUTCHours() === 3 && untilAborted(tick));
       await cluster.advance('3s');

@@ -182,16 +182,21 @@ test('lockd schedules pause waits for a run, and the pause is shown until resume
   }
 });
 
-test.each(['pause', 'resume'])('lockd schedules %s without a name lists that prefix, with a hint', async (word) => {
-  await record(`${word}-parser`, ...keys.run(0), keys.exists(1));
-  for (const args of [[word], [word, '--check', '--not-empty'], ['-o', 'json', word], ['--', word]])
-    expect(await runMain('schedules', '--endpoints', endpoint, ...args)).toMatchObject({
+test.each(['pause', 'resume'])(
+  'lockd schedules %s needs a name, and a longer prefix lists such names',
+  async (word) => {
+    await record(`${word}-parser`, ...keys.run(0), keys.exists(1));
+    expect(await runMain('schedules', word, '--endpoints', endpoint)).toMatchObject({
+      code: 64,
+      stderr: expect.stringContaining('NAME'),
+    });
+    expect(await runMain('schedules', '--endpoints', endpoint, `${word}-`)).toMatchObject({
       code: 0,
       stdout: expect.stringContaining(`${word}-parser`),
-      stderr: expect.stringContaining(`use lockd schedules ${word} NAME`),
     });
-  expect((await runMain('schedules', word, '--help')).stdout).toContain(`schedules ${word} [options] <NAME>`);
-});
+    expect((await runMain('schedules', word, '--help')).stdout).toContain(`schedules ${word} [options] <NAME>`);
+  },
+);
 
 test.each([
   ['pause --for 1h', 64],

@@ -18,7 +18,6 @@ const rowsOf = (nodes: readonly Given[]) =>
 test.each<[string, Given[], RegExp]>([
   ['three healthy voters', [{}, {}, {}], /^One node may stop: 3 of 3/],
   ['five voters, one down', [{}, {}, {}, {}, { reachable: false }], /^One node may stop: 4 of 5.*n5 is unreachable/],
-  ['nodes before 0.3.0', [{ ready: null }, { ready: null }, {}], /^One node may stop/],
   ['one voter', [{}], /^Do not stop/],
   ['two voters', [{}, {}], /^Do not stop/],
   ['four voters, one down', [{}, {}, {}, { reachable: false }], /^Do not stop/],
@@ -26,8 +25,16 @@ test.each<[string, Given[], RegExp]>([
   ['a voter whose data directory may be a copy', [{}, {}, { role: 'joining' }], /^Do not stop.*n3 is joining/],
   ['a voter that still applies its log', [{}, {}, { ready: false }], /^Do not stop.*n3 is not ready/],
   [
-    'a node of 0.3.0 whose access file is invalid',
-    [{}, {}, { accessFile: { hash: 'a', isStale: true } }],
+    'a node whose access file is invalid',
+    [
+      {},
+      {},
+      {
+        conditions: [
+          { code: 'access-file-invalid', effect: 'prevents-restart', message: 'the access file is invalid' },
+        ],
+      },
+    ],
     /^Do not stop.*n3: the access file/,
   ],
   [

@@ -5,7 +5,7 @@ import { LATEST_LEVEL } from '../../../src/lock-table/commands/levels.ts';
 import { VERSION } from '../../../src/support/version.ts';
 
 const SILENT = { reachable: false, version: null, level: null, latestLevel: null };
-const FIRST_RELEASE = { reachable: true, version: null, level: null, latestLevel: null };
+const EARLIER = { reachable: true, version: 'earlier', level: 1, latestLevel: 1 };
 const LATER = { reachable: true, version: VERSION, level: 1, latestLevel: LATEST_LEVEL };
 const FINISHED = { ...LATER, level: LATEST_LEVEL };
 
@@ -14,7 +14,7 @@ const described = (...nodes: Partial<StatusRow>[]): string | undefined =>
 
 describe('the upgrade note of lockd status', () => {
   test('lockd status shows no upgrade note if all reachable members run the same version', () => {
-    expect(described(FIRST_RELEASE, FIRST_RELEASE, SILENT)).toBeUndefined();
+    expect(described(EARLIER, EARLIER, SILENT)).toBeUndefined();
     expect(described(FINISHED, FINISHED, SILENT)).toBeUndefined();
     expect(described(SILENT, SILENT)).toBeUndefined();
   });
@@ -26,7 +26,7 @@ describe('the upgrade note of lockd status', () => {
   });
 
   test('during an upgrade, lockd status lists outdated or unreachable members, and finally suggests lockd finish-upgrade', () => {
-    expect(described(LATER, FIRST_RELEASE, FIRST_RELEASE)).toMatch(/n2, n3 run an earlier version/);
+    expect(described(LATER, EARLIER, EARLIER)).toMatch(/n2, n3 run an earlier version/);
     expect(described(LATER, LATER, SILENT)).toMatch(/n3 cannot be reached.*lockd member remove/);
     expect(described(LATER, LATER, LATER)).toMatch(/lockd finish-upgrade/);
   });
@@ -39,6 +39,6 @@ describe('the upgrade note of lockd status', () => {
     const held = { ...LATER, version: VERSION, latestLevel: 1 };
     expect(described(LATER, held, LATER)).toMatch(/--cluster-level pins n2 at level 1\. .* restart it without/);
     expect(described(held, held, held)).toMatch(/--cluster-level pins n1, n2, n3 at level 1/);
-    expect(described(held, FIRST_RELEASE, SILENT)).toMatch(/n2 runs an earlier version/);
+    expect(described(held, EARLIER, SILENT)).toMatch(/n2 runs an earlier version/);
   });
 });

@@ -45,6 +45,11 @@ class Minutely {
     return inspection(this.fixture.table, 'job', 0, 'all').info;
   }
 
+  get running(): NameInfo {
+    const { held } = this;
+    return { ...held, holders: held.holders.map((holder) => ({ ...holder, metadata: { 'lockd.schedule': 'tick' } })) };
+  }
+
   get free(): NameInfo {
     return { ...this.held, holders: [], holderCount: 0 };
   }
@@ -97,8 +102,8 @@ describe('the report of a schedule', () => {
   });
 
   test('lockd why ignores a scheduled run that a wrong clock has recorded with a future time', () => {
-    const { held } = new Minutely().record(600, started(600), { type: 'finished' }).record(2, started(2));
-    expect(told(held, 2.5)).toMatch(/latest run, due at 00:02 .* is running on .* next tick is due at 00:03/);
+    const { running } = new Minutely().record(600, started(600), { type: 'finished' }).record(2, started(2));
+    expect(told(running, 2.5)).toMatch(/latest run, due at 00:02 .* is running on .* next tick is due at 00:03/);
   });
 
   test('lockd why reports failures of a scheduled job from hundreds of runs ago, with a response of bounded size', () => {
@@ -129,23 +134,10 @@ describe('the report of a schedule', () => {
     },
   );
 
-  test('with a 0.3 node that returns only recent runs, lockd why states that earlier failures of a schedule are unknown', () => {
-    const old = (info: NameInfo): NameInfo =>
-      JSON.parse(JSON.stringify({ ...info, failureCount: undefined, failureRecords: undefined }));
-    const text = told(old(new Minutely().run(50, [1, 45]).free), 49.5);
-    expect(text).toMatch(/succeeded on web-49 .* latest failure, due at 00:45 .* need lockd 0\.4\.0/);
-    expect(text).not.toContain('recorded tick');
-    expect(told(old(new Minutely().run(3).free), 2.5)).toContain('No recorded tick has failed.');
-  });
-
-  test('lockd why shows a scheduled run as running only while the process that started it holds the lock', () => {
-    const { held, free } = new Minutely().record(0, started(0));
-    const heldBy = (pid: number): NameInfo => ({
-      ...held,
-      holders: held.holders.map((holder) => ({ ...holder, identity: { pid } })),
-    });
-    expect(told(heldBy(7), 5)).toMatch(/^job is a schedule\. Its latest run, .* is running on web-1/);
-    for (const info of [heldBy(8), free]) expect(told(info, 0.5)).toContain('was interrupted on web-1');
+  test('lockd why shows a scheduled run as running only while the lock is held for a tick', () => {
+    const { running, held, free } = new Minutely().record(0, started(0));
+    expect(told(running, 5)).toMatch(/^job is a schedule\. Its latest run, .* is running on web-1/);
+    for (const info of [held, free]) expect(told(info, 0.5)).toContain('was interrupted on web-1');
   });
 
   test('lockd why names every host on which a scheduled run crashed', () => {

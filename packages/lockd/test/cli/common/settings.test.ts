@@ -70,7 +70,7 @@ describe('settings', () => {
     expect(() => read('{ // a comment\n  "name": "n1", "heartbeat" }')).toThrow(/line 2, column 29/);
     expect(() => read('{ "name": "n1", "NAME": "n2" }')).toThrow(/"NAME" is set twice/);
     expect(read('{ "name": "n1", "NAME": "n1" }').text('name')).toBe('n1');
-    // Released versions accept a duplicate key, and use the last value.
+    // Of a duplicate key, the last value counts.
     expect(read('{ "name": "n1", "name": "n2" }').text('name')).toBe('n2');
     expect(read('{\u00a0"name":\u2003"a\u00a0b"\u200b}').text('name')).toBe('a\u00a0b');
     rmSync(directory, { recursive: true });
@@ -134,7 +134,7 @@ describe('settings', () => {
     const settings = new Settings({}, { ...variables, LOCKD_COMMAND: '"a b"', LOCKD_CREDENTIALS: '"secret"' });
     expect([settings.text('name'), settings.integer('heartbeat'), settings.flag('found')]).toEqual(['n1', 50, true]);
     expect(() => settings.secret('client-token')).toThrow(/is empty/);
-    // A command may contain real quotes, and older nodes treat the quotes as part of the auth token.
+    // A command may contain real quotes, and so may an auth token.
     expect([settings.text('command'), settings.text('credentials')]).toEqual(['"a b"', '"secret"']);
   });
 

@@ -13,6 +13,7 @@ function start(given: object = {}) {
   const instance = {
     status: vi.fn<Instance['status']>(async () => status as InstanceStatus),
     init: vi.fn<Instance['init']>(),
+    metrics: vi.fn<Instance['metrics']>(),
   };
   const leave = vi.fn<InstanceReference['leave']>();
   const parts = { clock, log: undefined, isClosing: () => client.isClosing };
@@ -100,7 +101,7 @@ test.each([
   [true, ' ', 'must be the path'],
   [true, 'missing.backup', 'does not exist'],
   [true, import.meta.filename, 'is not a lockd backup'],
-  [undefined, 'locks.backup', 'no older copy of lockd'],
+  [undefined, 'locks.backup', 'needs several machines'],
 ])('init() creates nothing if `from` cannot be restored (case %#)', async (takesBackups, from, words) => {
   const { cluster, instance } = start();
   Object.assign(instance, { takesBackups });

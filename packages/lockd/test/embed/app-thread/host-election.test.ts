@@ -67,7 +67,7 @@ test.each([
   },
 );
 
-test('a process that is starting the embedded node announces that with a symbolic link to its PID, as lockd 0.3 expects', async () => {
+test('a process that is starting the embedded node announces that with a symbolic link to its PID', async () => {
   const election = electionWith(async () => readlinkSync(marker));
   await election.findOrHost(absent());
   expect(election.server).toBe(String(process.pid));

@@ -1,7 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { type EmbedOptions, parseOptions } from '../../../src/embed/app-thread/options.ts';
 import { defaultFailureDomain } from '../../../src/embed/discovery/locate.ts';
-import { including, processWarnings } from '../helpers.ts';
 
 const secret = 'a'.repeat(32);
 const settingsOf = (options: object) => parseOptions({ secret, ...options } as EmbedOptions).settings;
@@ -120,13 +119,6 @@ describe('the options of embed', () => {
     },
   );
 
-  test('embed() warns about an option that is a synonym of `advertise` or `failureDomain`, and suggests the correct name', () => {
-    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
-    const options = { peers: 'a', secret, advertiseHost: 'a', zone: 'b', sessionTtl: '5s' };
-    expect(parseOptions(options as EmbedOptions).session).toEqual({ sessionTtl: '5s' });
-    expect(JSON.stringify(warn.mock.calls)).toMatch(/did you mean `advertise`.*did you mean `failureDomain`/);
-  });
-
   test.each<[object, string]>([
     [{ advertise: '0.0.0.0' }, 'the other instances cannot connect'],
     [{ advertise: 'localhost' }, 'the other instances cannot connect'],
@@ -218,10 +210,20 @@ describe('autoInit', () => {
   ])('the string %j of a variable means %s', (given, autoInit) => {
     expect(settingsOf({ peers: 'a,b,c', autoInit: given as never }).autoInit).toBe(autoInit);
   });
+});
 
-  test.each(['autoinit', 'auto_init', 'init', 'bootstrap'])('the misspelling %s causes a warning', (name) => {
-    const warnings = processWarnings();
-    expect(settingsOf({ peers: 'a,b,c', [name]: true }).autoInit).toBeUndefined();
-    expect(warnings).toEqual([including('did you mean `autoInit`?')]);
-  });
+test.each([
+  ['autoinit', 'autoInit'],
+  ['auto_init', 'autoInit'],
+  ['init', 'autoInit'],
+  ['bootstrap', 'autoInit'],
+  ['minvoters', 'minVoters'],
+  ['minVoter', 'minVoters'],
+  ['advertiseHost', 'advertise'],
+  ['zone', 'failureDomain'],
+  ['releaseOnCrash', 'onCrash'],
+])('embed() refuses the option `%s`, and suggests `%s`', (name, meant) => {
+  expect(() => settingsOf({ peers: 'a,b,c', [name]: true })).toThrow(
+    `embed has no option \`${name}\`: did you mean \`${meant}\`?`,
+  );
 });

@@ -120,11 +120,8 @@ test.each(['instance', 'leader'])('a risk of the %s lasts although its whole tex
   expect(emitted).toEqual(['this has lasted 15 min: error 15']);
 });
 
-test.each([
-  ['this version', (name: string) => membershipCondition(name, `silent: ${name}`)],
-  ['0.9.0', (name: string) => condition('membership', `silent: ${name}`)],
-])('two risks that begin with the same words are both emitted, from a node of %s', async (_, conditionFor) => {
-  const node = { ...LEADER, conditions: ['b', 'c'].map(conditionFor) };
+test('two risks that begin with the same words are both emitted', async () => {
+  const node = { ...LEADER, conditions: ['b', 'c'].map((name) => membershipCondition(name, `silent: ${name}`)) };
   const { after } = start({ node, warnings: instanceWarnings(node as never) });
   expect(await after(16 * MINUTE)).toHaveLength(2);
 });

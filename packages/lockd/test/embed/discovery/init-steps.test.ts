@@ -12,7 +12,11 @@ const AT_ONCE: InitRequest = { ...REPLACE, pauseMs: 0 };
 const SUCCESSOR = { id: 'new', family: OLD.family, firstIndex: 300, replaces: OLD.id };
 const UNRELATED = { id: 'other', family: 'other', firstIndex: 1, replaces: null };
 const SOURCE = { header: undefined, clusterId: OLD.id, family: OLD.family, index: 1, term: 1 };
-const BACKUP: Backup = { path: 'file', source: { ...SOURCE, table: new LockTable(), clientAddresses: new Map() } };
+const BACKUP: Backup = {
+  path: 'file',
+  source: { ...SOURCE, table: new LockTable(), clientAddresses: new Map(), peerAddresses: new Map() },
+  neededBytes: 0,
+};
 
 /** Returns the status report of an instance outside Kubernetes that has no data. */
 const empty = (name: string, more: Partial<Report> = {}): Report => report(name, { pod: undefined, ...more });
@@ -70,8 +74,8 @@ describe('the choice of the first voter', () => {
       {},
     ],
     ['free disk space to an instance that stays', { isLeaving: true }, { isDiskFull: true }],
-    ['an instance that stays to an older version', { level: 4 }, { isLeaving: true }],
-    ['the oldest version among equal logs', { level: 3 }, { level: 4 }],
+    ['an instance that stays to a lower level', { level: 4 }, { isLeaving: true }],
+    ['the lowest level among equal logs', { level: 3 }, { level: 4 }],
   ])(
     'lockd init --replaces recovers from the instance with the best surviving log (it prefers %s)',
     async (_, better, worse) => {
@@ -136,7 +140,8 @@ describe('values that depend on all instances', () => {
       { name: 'y', role: 'voter', client: null },
       { name: 'z', role: 'learner', client: null },
     ];
-    const world = new World(survivor('a'), survivor('b', { members, index: 201 }), empty('d', { index: 900 }));
+    const logs = [{ cluster: OLD, term: 1, index: 201 }];
+    const world = new World(survivor('a'), survivor('b', { members, index: 201, logs }), empty('d', { index: 900 }));
     const { lines, outcome } = await init(world, { replaces: OLD.id });
     expect(lines).toEqual(['Missing voters of cluster old: x (x:7101), y.', 'Likely source: the log of b:7101.']);
     expect(outcome).toMatchObject(failure('unconfirmed', '(x (x:7101), y). If a quorum'));

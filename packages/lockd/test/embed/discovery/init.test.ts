@@ -21,6 +21,7 @@ function survivor(client: string, log: readonly Command[], more: Partial<Report>
   const report: Report = {
     ...{ id: client, client, directory: '.', level: 3, state: 'no-quorum', reason: null, warnings: [] },
     ...{ cluster: null, name: null, leader: null, term: 1, leaderlessMs: 0, members: [], index: 1 },
+    ...{ isLeaving: false, isDiskFull: false, log: null },
     ...more,
   };
   const handler = new InitHandler({

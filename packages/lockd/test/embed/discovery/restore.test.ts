@@ -20,7 +20,7 @@ async function backedUp(isRunning = false) {
   copy.volume.member = fleet.copy(old[0].volume, 'files').member;
   const source = (await fleet.finish(copy.store.readLog())) ?? expect.unreachable('no log');
   for (const { kill } of isRunning ? [copy] : [copy, ...old]) kill();
-  const backup: Backup = { path: 'locks.backup', source };
+  const backup: Backup = { path: 'locks.backup', source, neededBytes: 0 };
   return { fleet, old, cluster, backup };
 }
 
@@ -77,24 +77,15 @@ describe('lockd init --from', () => {
     expect(fleet.initLines).toEqual([including('locks.backup was not used')]);
   });
 
-  test('an upload that fails for another cause is not blamed on an old version', async () => {
+  test('an upload that fails names the instance and the cause, and creates no cluster', async () => {
     const { fleet, backup } = await backedUp();
-    await fleet.start('d');
+    const instance = await fleet.start('d');
     const upload = vi.spyOn(InitHandler.prototype, 'upload').mockImplementation(() => {
       throw new Error('no memory');
     });
     onTestFinished(() => upload.mockRestore());
-    await expect(fleet.init(NOW, undefined, backup)).rejects.toThrow('no instance accepts a backup. Check them with');
-  });
-
-  test('an instance before 0.9.0, which would create an empty cluster, is never chosen', async () => {
-    const { fleet, backup } = await backedUp();
-    const old = await fleet.start('d');
-    fleet.unknownOperations.set('d', 'upload');
-    await expect(fleet.init(NOW, undefined, backup)).rejects.toThrow('At least one needs lockd 0.9');
-    await fleet.start('e');
-    expect((await fleet.init(NOW, undefined, backup)).leader).toBe('e:7101');
-    await fleet.ready(old);
+    await expect(fleet.init(NOW, undefined, backup)).rejects.toThrow(/d:7101.*no memory/);
+    expect(clusterOf(instance)).toBeNull();
   });
 
   test('pods are refused with the reason', async () => {

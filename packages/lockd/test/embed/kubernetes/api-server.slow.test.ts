@@ -267,9 +267,9 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
     });
 
     it.each([{}, { app: 'shop' }])(
-      "a new pod joins the cluster of a lockd 0.3.0 pod, and clients switch to its replacement after all pods are lost (old pod's labels: %o)",
+      "a new pod joins the cluster of a pod of the last release with a list of peers, and clients switch to its replacement after all pods are lost (old pod's labels: %o)",
       async (labels) => {
-        const release = new Release('0.3.0');
+        const release = new Release();
         onTestFinished(() => release.remove());
         const namespace = await Namespace.create();
         const pod = await namespace.startPod('old', labels);

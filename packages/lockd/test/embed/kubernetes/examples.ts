@@ -33,6 +33,9 @@ export function report(name: string, more: Partial<Report> = {}, ofPod: Partial<
     leaderlessMs: 0,
     members: [],
     index: 0,
+    isLeaving: false,
+    isDiskFull: false,
+    log: null,
     pod: { namespace, selector, uid: `uid-${name}`, sessionTtlMs: 6000, isInitializing: false, ...ofPod },
     ...more,
   };

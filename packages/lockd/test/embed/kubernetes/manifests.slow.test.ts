@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { LAST_RELEASE } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ApiClient } from '../../../src/embed/kubernetes/api-client.ts';
 import type { Pod } from '../../../src/embed/kubernetes/pod.ts';
@@ -45,9 +46,6 @@ interface ApiObject {
   };
 }
 
-const RELEASE_0_8 = JSON.parse(
-  readFileSync(new URL('../../../../../jepsen-style-tests/releases/commits.json', import.meta.url), 'utf8'),
-)['0.8.0'];
 const STANDALONE = 'kubernetes.yaml';
 const EMBEDDED = 'kubernetes-embedded.yaml';
 const WITH_VOLUMES = 'kubernetes-embedded-volumes.yaml';
@@ -59,10 +57,8 @@ const isSkipped = lacksKubernetes || lacksKubectl;
 const pathOf = (path: string): string => fileURLToPath(new URL(`../../../../../${path}`, import.meta.url));
 const current = (name: string): string => readFileSync(pathOf(`deploy/${name}`), 'utf8');
 
-/** The manifest of release 0.3.0. */
 function released(name: string): string {
-  const archive = pathOf('jepsen-style-tests/releases/0.3.0.tar.gz');
-  return execFileSync('tar', ['-xzOf', archive, `node_modules/lockd/deploy/${name}`], { encoding: 'utf8' });
+  return execFileSync('git', ['show', `${LAST_RELEASE.commit}:deploy/${name}`], { cwd: pathOf('.'), encoding: 'utf8' });
 }
 
 function matches({ matchLabels = {}, matchExpressions = [] }: Selector, labels: Labels): boolean {
@@ -124,13 +120,14 @@ describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', 
     async (name) => {
       const namespace = await restrictedNamespace();
       await kubectl(`apply -n ${namespace} --warnings-as-errors -f -`, current(name));
-      await expect(createPod(namespace, released(STANDALONE))).rejects.toThrow('violates PodSecurity');
+      const unrestricted = current(name).replace('allowPrivilegeEscalation: false', 'allowPrivilegeEscalation: true');
+      await expect(createPod(namespace, unrestricted)).rejects.toThrow('violates PodSecurity');
       await createPod(namespace, current(name));
     },
   );
 
   test.each([STANDALONE, EMBEDDED])(
-    'the manifest %s can be applied over that of 0.3, and keeps the objects and variables that the old pods need',
+    'the manifest %s can be applied over that of the last release, and keeps the objects and variables that the old pods need',
     async (name) => {
       const namespace = await restrictedNamespace();
       const before = await kubectl(`apply -n ${namespace} -o name -f -`, released(name));
@@ -147,13 +144,9 @@ describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', 
   );
 
   describe.each([EMBEDDED, WITH_VOLUMES])('the manifest %s', (name) => {
-    test.each(['apply', 'create'])('can be applied after `kubectl %s` of that of 0.8', async (verb) => {
+    test.each(['apply', 'create'])('can be applied after `kubectl %s` of that of the last release', async (verb) => {
       const namespace = await restrictedNamespace();
-      const before = execFileSync('git', ['show', `${RELEASE_0_8}:deploy/${name}`], {
-        cwd: pathOf('.'),
-        encoding: 'utf8',
-      });
-      await kubectl(`${verb} -n ${namespace} -f -`, before);
+      await kubectl(`${verb} -n ${namespace} -f -`, released(name));
       await kubectl(`apply -n ${namespace} -f -`, current(name));
       const hook = await kubectl(
         `get -n ${namespace} deploy,statefulset -o jsonpath={..containers[0].lifecycle.preStop}`,

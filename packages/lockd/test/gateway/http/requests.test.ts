@@ -150,7 +150,7 @@ describe('an HTTP wait', () => {
     await waiters(1);
     pass(12_000);
     await leader.release('a', 'holder');
-    expect((await waiting).body['validMs']).toBe(12_000 + usableMs(1000, true));
+    expect((await waiting).body['validMs']).toBe(12_000 + usableMs(1000));
   });
 
   test('a waiting HTTP acquire ends with 409 after waitMs, and with 410 if a release with the same key arrives', async () => {

@@ -413,24 +413,6 @@ test.each([
   expect(operate(client, OP.redisDelete, names)).toMatchObject(outcome);
 });
 
-test('the lock table applies every sessionless (HTTP API) lock command even if its event listener lacks the optional callbacks', () => {
-  const { table } = new TableFixture();
-  const keyed = (key: string, waitMs: number): Command => [OP.keyedAcquire, key, 1, ['a'], waitMs, 6000, 0, 0, []];
-  const commands: Command[] = [
-    ...[keyed('k', 0), keyed('waiter', 1000), keyed('k', 0), keyed('busy', 0), keyed('', 0)],
-    [OP.keyedExtend, 'k', 1, 1000],
-    [OP.keyedDetach, 'waiter', 1],
-    [OP.endKeyedWait, 2, 1, 0],
-    [OP.keyedRelease, 'k', 1],
-    keyed('k', 0),
-  ];
-  const sink = { ...SILENT_SINK };
-  delete sink.keyedAnswered;
-  delete sink.keyedExtended;
-  commands.forEach((command, at) => table.applyEntry(encodeCommand(command), at + 1, 1, sink));
-  expect(table.inspect('a')).toBeUndefined();
-});
-
 test('a disconnected sessionless (HTTP API) waiter still gets no lock after it has retried its acquire without waiting', () => {
   const fixture = new TableFixture();
   for (const key of ['holder', 'k']) acquireWith(fixture, key, { waitMs: 1000 });

@@ -72,7 +72,7 @@ describe('grant confirmation', () => {
     });
   });
 
-  test('minHold keeps a lock reserved after its session expires if the client never confirms grants, as in version 0.1', () => {
+  test('minHold keeps a lock reserved after its session expires if the client never confirms grants, as in a log of format 1', () => {
     const { a, b } = two();
     a.acquire('x', 0, { minHoldMs: HOUR_MS });
     a.expire();

@@ -69,12 +69,3 @@ test('after one name of an acquireAll is stolen, each other name stays reserved 
   a.release(2);
   expect(b.acquire('y', 0)).toHaveProperty('granted');
 });
-
-test('a steal with a notice period works with a sink of 0.1, which lacks `wanted`', () => {
-  const fixture = new TableFixture();
-  Reflect.deleteProperty(fixture.sink, 'wanted');
-  const [a, b] = [fixture.open('a'), fixture.open('b')];
-  a.acquire('x');
-  a.acquire('x', 0, { reenter: [1] });
-  expect(b.acquire('x', 60_000, { steal: true, stealAfterMs: 30_000 })).toMatchObject({ waiting: 1 });
-});

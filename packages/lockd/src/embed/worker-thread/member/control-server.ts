@@ -129,9 +129,7 @@ export class ControlServer {
     ]);
   }
 
-  /**
-   * Rejects a client with LOCKD_OVERLOADED, on which clients of every version try another endpoint and keep the reason.
-   */
+  /** Rejects a client with LOCKD_OVERLOADED, on which it tries another endpoint and keeps the reason. */
   #turnAway(connection: Connection): void {
     connection.fail('LOCKD_OVERLOADED', this.#dependencies.turnAway(), true);
   }

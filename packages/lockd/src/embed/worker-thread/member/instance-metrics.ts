@@ -29,7 +29,7 @@ export function declareInstanceMetrics(metrics: MetricsRegistry, report: () => R
     () => report().warnings.length,
   );
   metrics.gauge('lockd_instance_leaving', '1 if an embedded instance is leaving its cluster, or has left it.', () =>
-    Number(report().isLeaving === true),
+    Number(report().isLeaving),
   );
   metrics.gauge(
     'lockd_instance_cluster_info',

@@ -1,6 +1,6 @@
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { lockd, neighbouringPorts, Release, Subprocess, until } from '@lockd/testkit';
+import { lockd, neighbouringPorts, Subprocess, until } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import type { EmbedOptions } from '../../../../src/index.ts';
 import { startWorker } from '../../../support/embed-worker.ts';
@@ -80,38 +80,6 @@ test('history and why tell a crash from a timeout', async () => {
     expect(await cli('why', signal)).toContain(why);
     expect(await cli('history', signal)).toContain(history);
   }
-});
-
-test('under a host of 0.6.0 the option warns, and takes effect once a newer process hosts', {
-  tags: 'full',
-}, async () => {
-  const release = new Release('0.6.0');
-  onTestFinished(() => release.remove());
-  const { start } = await machine();
-  const old = await start({ onCrash: undefined }, release.urlOf('lockd/dist/esm/index.js'));
-  const [early, late, waiter] = await Promise.all([start(), start(), start()]);
-  await Promise.all([old.call('acquire', 'old'), early.call('acquire', 'early'), late.call('acquire', 'late')]);
-  expect(await early.end('exit')).toMatch(/LOCKD_NO_CRASH_PROOF.*lockd 0\.6\.0/);
-  await old.end('exit');
-  await late.call('cycle', 'reattached');
-  late.child.kill('SIGKILL');
-  await waiter.call('cycle', 'late');
-  expect([await waiter.call('isFree', 'old'), await waiter.call('isFree', 'early')]).toEqual([false, false]);
-});
-
-test('after a rollback of the host to 0.6.0, a holder keeps its lock, and warns', { tags: 'full' }, async () => {
-  const release = new Release('0.6.0');
-  onTestFinished(() => release.remove());
-  const { start } = await machine();
-  const [host, holder] = [await start(), await start()];
-  await holder.call('acquire', 'job');
-  holder.child.kill('SIGSTOP');
-  await host.end('close');
-  const old = await start({ onCrash: undefined }, release.urlOf('lockd/dist/esm/index.js'));
-  holder.child.kill('SIGCONT');
-  await holder.call('cycle', 'reattached');
-  expect(await holder.end('exit')).toMatch(/LOCKD_NO_CRASH_PROOF.*lockd 0\.6\.0/);
-  expect(await old.call('isFree', 'job')).toBe(false);
 });
 
 test('a wrong value is refused', async () => {

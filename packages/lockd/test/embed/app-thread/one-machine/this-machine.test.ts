@@ -200,8 +200,6 @@ describe('status', () => {
     [{}, 0, 'the client has no session yet'],
     [refusal('disk-full'), 0, 'refused'],
     [{ ...refusal('no-leader'), isReady: false }, 1, 'the node is starting'],
-    [{ role: 'disk-full', reason: 'of 0.3' }, 1, 'disk-full: of 0.3'],
-    [{ role: 'quarantined', reason: 'of 0.3' }, 1, 'quarantined: of 0.3'],
   ])('of the node %j, with session %i', async (node, session, reason) => {
     const { start, statusWith } = await machine();
     const status = await (await start()).status(clientWith(Promise.resolve(statusWith(node)), session));
@@ -355,4 +353,10 @@ test('a program that takes the port after the host has gone is a conflict, and n
     clock.advance(2000);
   }
   expect([calls[1], instance.target.transport.diagnose?.()]).toEqual(Array(2).fill(including('Choose another `port`')));
+});
+
+test('the last release reads `metrics` and the embedding of an instance that it shares', async () => {
+  const instance = await (await machine()).start();
+  expect(instance).toMatchObject({ metrics: expect.any(Function) });
+  expect(Reflect.get(instance.target.transport, Symbol.for('lockd.embedding'))).toEqual({});
 });

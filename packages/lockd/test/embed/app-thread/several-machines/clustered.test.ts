@@ -641,3 +641,9 @@ test('the warning of a missing volume names autoInit, if that is the option', as
   await machine.embed({ peers: [OWN, 'vm2', 'vm3'], autoInit: true });
   expect(emitWarning.mock.lastCall?.[0]).toMatch(/^`autoInit` relies on disks.*an empty cluster/);
 });
+
+test('the last release reads `takesBackups`, `metrics` and the embedding of an instance that it shares', async () => {
+  const instance = await new FakeMachine().embed();
+  expect(instance).toMatchObject({ takesBackups: true, metrics: expect.any(Function) });
+  expect(Reflect.get(instance.target.transport, Symbol.for('lockd.embedding'))).toHaveProperty('quietMs');
+});

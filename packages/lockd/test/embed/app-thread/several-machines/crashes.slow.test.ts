@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { neighbouringPorts, Release, runCli, until } from '@lockd/testkit';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { neighbouringPorts, runCli, until } from '@lockd/testkit';
+import { describe, expect, test } from 'vitest';
 import type { EmbedOptions, InstanceStatus } from '../../../../src/index.ts';
 import { startWorker, type Worker } from '../../../support/embed-worker.ts';
 import { temporaryDirectory } from '../../helpers.ts';
@@ -72,27 +72,5 @@ describe.skipIf(process.platform !== 'linux')("onCrash: 'release' on several mac
     const sockets = (machine: number) => readdirSync(join(dataDirOf(machine), 'life')).length;
     await until('no stale socket', () => sockets(0) === 2 && sockets(1) === 1, HANG_MS);
     expect(await sibling.end('exit')).not.toContain('onCrash');
-  });
-
-  test('warns under a leader of 0.8.0, and works once that is a follower', { tags: 'full' }, async () => {
-    const release = new Release('0.8.0');
-    onTestFinished(() => release.remove());
-    const startOld = (machine: number) => start(machine, { onCrash: 'keep' }, release.urlOf('lockd/dist/esm/index.js'));
-    const { start, cli } = await machines(3);
-    const old = await startOld(0);
-    await old.call('init');
-    const [one, other] = await Promise.all([start(1), start(2)]);
-    await untilVoters(one, 3);
-    const early = await start(1);
-    await early.call('acquire', 'early');
-    await early.call('status');
-    expect(await early.end('exit')).toMatch(/LOCKD_NO_CRASH_PROOF.*the leader, which runs lockd 0\.8\.0/);
-    expect(await other.call('isFree', 'early')).toBe(false);
-
-    await old.end('exit');
-    await other.call('cycle', 'elected');
-    const follower = await startOld(0);
-    await expectFreed(await start(1), follower);
-    expect(await cli(2, 'why', 'job')).toContain('its process crashed');
   });
 });

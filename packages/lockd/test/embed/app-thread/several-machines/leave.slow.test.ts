@@ -155,10 +155,10 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     expect(await roles(other)).toEqual(['voter 1']);
   });
 
-  test('a process can share its data directory with a lockd 0.3 process that runs the node, and take the node over from it', {
+  test('a process can share its data directory with a process of the last release that runs the node, and take the node over from it', {
     tags: 'full',
   }, async () => {
-    const release = new Release('0.3.0');
+    const release = new Release();
     onTestFinished(() => release.remove());
     const old = release.urlOf('lockd/dist/esm/index.js');
     const [other, host, leaver, stayer] = (await workersOfVoter(3, old)) as [EmbeddedClient, Worker, Worker, Worker];
@@ -170,7 +170,10 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     const oldGuest = await startWorker(machine(0), '', old);
     expect(await oldGuest.call('cycle', 'name')).toBeGreaterThan(0);
     await stayer.call('close', '1m');
-    await until('the return', async () => (await roles(other)).join() === 'learner 0,voter 1');
+    await until('the takeover by the last release', () => isHost(oldGuest));
+    expect(await oldGuest.call('cycle', 'name')).toBeGreaterThan(0);
+    await oldGuest.call('close', '1m');
+    expect(await roles(other)).toEqual(['voter 1']);
   });
 });
 

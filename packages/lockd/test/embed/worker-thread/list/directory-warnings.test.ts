@@ -170,7 +170,7 @@ test('if two instances without data take the quorum away, their old directories 
 test.each([
   ['was moved', 0, { dataDir: '/2' }],
   ['was moved after its member had left', 0, { dataDir: '/2', name: null }],
-  ['has joined a later cluster under 0.9.0', 0, { id: 'unnoted', firstIndex: 9 }],
+  ['has joined a later cluster without `autoInit`', 0, { id: 'unnoted', firstIndex: 9 }],
   ['was copied', 1, { dataDir: '/2', hasDataElsewhere: true }],
   ['belongs to the release before a deleted one', 1, { dataDir: '/2', name: 'a-0' }],
   ['has an earlier cluster', 1, { id: 'unnoted', firstIndex: 1 }],

@@ -245,16 +245,11 @@ test('the time beside a second leader adds up over probes, and restarts after a 
   expect(timesMs).toEqual([0, 1000, 2000, undefined, 0]);
 });
 
-test.each<[string, boolean, Given, string[] | undefined]>([
-  ['a voter has gone after an old leader', false, { peers: [peer('a', false)] }, undefined],
-  ['a voter has gone after a new leader', true, { peers: [peer('a', false)] }, ['a']],
-  ['a voter stays after an old leader', true, { peers: [peer('a', true)] }, undefined],
-  [
-    'an incoming voter is silent after an old leader',
-    true,
-    { peers: [peer('a', false)], successors: ['a'] },
-    undefined,
-  ],
+test.each<[string, boolean, Given, string[]]>([
+  ['a voter has gone that the last leader named as leaving', false, { peers: [peer('a', false)] }, []],
+  ['a voter has gone that was staying', true, { peers: [peer('a', false)] }, ['a']],
+  ['a voter stays', true, { peers: [peer('a', true)] }, ['a']],
+  ['an incoming voter is silent', true, { peers: [peer('a', false)], successors: ['a'] }, ['a']],
 ])('if %s, a leaving voter warns under the next leader: %s', (_, warns, given, staying) => {
   const [state, view] = instance({ ...MEMBER, phase: 'leaving', isVoter: true, ...given });
   const request = { op: 'leave', target } as const;

@@ -102,21 +102,38 @@ describe('joining', () => {
     ]);
   });
 
+  test('a probe is answered although its caller’s report lacks a field', async () => {
+    const [a] = await fleet.cluster('a');
+    for (const field of Object.keys(a.report()))
+      expect(await fleet.ask('a', 'report', { caller: { ...a.report(), [field]: undefined } })).toHaveProperty(
+        'ok',
+        true,
+      );
+  });
+
   test('only the leader of the named cluster admits a well-formed request', async () => {
     const [a] = await fleet.cluster('a', 'b');
-    const request = { clusterId: idOf(a), name: 'x', client: clientOf('x'), level: 3 };
+    const request = { clusterId: idOf(a), name: 'x', client: clientOf('x'), level: 3, startedMs: 0 };
     expect(await fleet.ask('b', 'join', request)).toMatchObject({ reason: 'not-leader', leader: clientOf('a') });
     expect(await fleet.ask('a', 'join', { ...request, clusterId: 'other' })).toMatchObject({
       reason: 'another-cluster',
     });
-    for (const wrong of [{ name: '' }, { client: 'x' }, { level: -1 }, { lastIndex: '1' }])
+    for (const wrong of [{ name: '' }, { client: 'x' }, { level: -1 }, { lastIndex: '1' }, { startedMs: null }])
       expect(await fleet.ask('a', 'join', { ...request, ...wrong })).toMatchObject({ reason: 'invalid' });
   });
 
   test("the leader learns a member's directory, log and failure domain, and that its own address works", async () => {
     const [a] = await fleet.cluster('a');
     const join = vi.spyOn(a.controller.service?.seats ?? expect.unreachable(), 'join');
-    const request = { name: 'x', client: clientOf('x'), level: 3, directory: 'd', lastIndex: 7, failureDomain: 'z/m' };
+    const request = {
+      name: 'x',
+      client: clientOf('x'),
+      level: 3,
+      directory: 'd',
+      lastIndex: 7,
+      failureDomain: 'z/m',
+      startedMs: 5,
+    };
     await fleet.ask('a', 'join', { clusterId: idOf(a), ...request });
     expect(join).toHaveBeenCalledWith({
       ...request,
@@ -177,7 +194,7 @@ describe('joining', () => {
     b.volume.freeBytes = 2 ** 40;
     await fleet.ready(b);
     Object.assign(b.volume.member?.disk ?? {}, { freeBytes: 0 });
-    await fleet.until(() => b.report().isDiskFull === true, 70_000);
+    await fleet.until(() => b.report().isDiskFull, 70_000);
   });
 
   test('an instance that cannot create its directory reports why, and retries after 30 s', async () => {

@@ -167,17 +167,6 @@ describe('after a crash', () => {
     witness.check();
     expect((await msUntilGrant()) + (await msUntilGrant('other'))).toBeLessThanOrEqual(200);
   });
-
-  test('a leader before 0.9 leaves the session to its TTL, and the instance says so', async () => {
-    const { fleet, instances, holder, witness, sockets, unprovable, msUntilGrant } = await holding();
-    fleet.unknownOperations.set('a', 'witness');
-    fleet.internet.ended(instances[2]!.process, 'closed');
-    holder.kill();
-    witness.check();
-    expect(await msUntilGrant()).toBeGreaterThan(TTL_MS / 2);
-    expect(unprovable).toEqual(['the leader runs a lockd older than 0.9']);
-    expect(sockets.has('holder')).toBe(false);
-  });
 });
 
 describe('a live holder keeps its lock', () => {

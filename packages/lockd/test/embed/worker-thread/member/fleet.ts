@@ -48,8 +48,6 @@ export class Fleet {
   readonly blockedPeerPorts = new Set<string>();
   /** Names that resolve to another host. */
   readonly aliases = new Map<string, string>();
-  /** For a host, a control operation that its version does not know. */
-  readonly unknownOperations = new Map<string, string>();
   /** The process warnings of the instances with `autoInit`. */
   readonly warnings: string[] = [];
   readonly #operator = this.#partyAt('operator');
@@ -224,13 +222,7 @@ export class Fleet {
 
   #dial(from: Party, address: string, subprotocol: string) {
     const host = this.aliases.get(hostOf(address)) ?? hostOf(address);
-    const socket = this.internet.dial(from, host, address.replace(hostOf(address), host), [subprotocol]);
-    const unknown = this.unknownOperations.get(host);
-    if (unknown !== undefined && subprotocol === SUBPROTOCOL_CONTROL) {
-      const send = socket.send.bind(socket);
-      socket.send = (frame) => send(String(frame).replace(`"${unknown}"`, '"unknown"'));
-    }
-    return socket;
+    return this.internet.dial(from, host, address.replace(hostOf(address), host), [subprotocol]);
   }
 
   #dialerOf(party: Party): Dialer & { clock: Clock } {

@@ -96,7 +96,7 @@ describe.each(['quarantine', 'bootstrap'] as const)('after a freeze, a waiting %
     return { ...parts, answer };
   }
 
-  // The command of version 0.10 sends renewals without awaiting the earlier ones.
+  // Renewals that were sent before the command ended can still arrive after the freeze.
   test.each([
     [0, 0],
     [1, 0],

@@ -147,7 +147,7 @@ async function covered(): Promise<number[]> {
   return records.covered.map(({ since }) => since);
 }
 
-test('the history outlasts the member, and takes in what earlier versions wrote before an upgrade and during a rollback', async () => {
+test('the history outlasts the member, and takes in a history inside the member’s directory, as format 3 can have', async () => {
   await new HistoryFiles(store.path).append(spanAt(10));
   await store.prepareHistory('x');
   await store.openHistory().append(spanAt(20));
@@ -159,7 +159,7 @@ test('the history outlasts the member, and takes in what earlier versions wrote 
   expect(readdirSync(store.path)).not.toContain('history');
 });
 
-test('a missing file in the history of an earlier version remains a gap', async () => {
+test('a missing file in a history inside the member’s directory remains a gap', async () => {
   await store.prepareHistory('x');
   await store.openHistory().append(spanAt(10));
   await new HistoryFiles(store.path).append(spanAt(30));
@@ -172,7 +172,7 @@ test.each([
   ['x', [10]],
   ['y', []],
   [undefined, []],
-])('a history that 0.6.0 wrote for family x is prepared for family %s', async (family, expected) => {
+])('a stored history of family x is prepared for family %s', async (family, expected) => {
   writeFileSync(join(dataDir, 'history-family.json'), '{"family":"x"}\n');
   await store.openHistory().append(spanAt(10));
   await store.prepareHistory(family);

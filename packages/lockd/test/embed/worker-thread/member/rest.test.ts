@@ -155,7 +155,8 @@ describe('a resting member reacts within 250 ms', () => {
   test('to the failure of its node, which it starts again on the same data after 5 s', async () => {
     const { fleet, a, follow } = await resting();
     a.volume.member?.disk.failNext('batch');
-    await fleet.ask('a', 'join', { clusterId: a.report().cluster?.id, name: 'x', client: clientOf('x'), level: 3 });
+    const request = { name: 'x', client: clientOf('x'), level: 3, startedMs: 0 };
+    await fleet.ask('a', 'join', { clusterId: a.report().cluster?.id, ...request });
     await fleet.until(() => a.controller.service === undefined, 250);
     await fleet.time.pass(4700);
     expect([a.controller.status().role, follow.mock.lastCall]).toEqual(['damaged', [undefined]]);

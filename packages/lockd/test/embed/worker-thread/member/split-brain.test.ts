@@ -30,7 +30,8 @@ function reportOf(id: string, text: string): Report {
     ...{ id, client: id, directory: '/data', level: 3, state: 'ready', reason: null, warnings: [], leaderlessMs: 0 },
     ...{ cluster, name, index, term: number('t', 2), leader: isServing ? id : hasLeader ? 'leader' : null },
     members: [name, ...(isSoleVoter ? [] : ['y', 'z'])].map((each) => ({ name: each, client: null, role: 'voter' })),
-    log: words.includes('0.3') ? undefined : words.includes('closed') ? null : log,
+    ...{ isLeaving: false, isDiskFull: false },
+    log: words.includes('closed') ? null : log,
   };
 }
 
@@ -43,7 +44,7 @@ function loser(first: string, second: string, intervalsMs: readonly number[] = [
   const yields = (own: Report, other: Report): boolean => {
     let found: SecondLeader | undefined;
     for (const passedMs of [0, ...intervalsMs]) found = secondLeaderAmong(own, [other], found, passedMs);
-    return own.log !== undefined && verdictOn(cluster, own, evidenceOf(other, found)) !== undefined;
+    return verdictOn(cluster, own, evidenceOf(other, found)) !== undefined;
   };
   const [one, other] = [reportOf('1', first), reportOf('2', second)];
   return [yields(one, other) && 'first', yields(other, one) && 'second'].filter(Boolean).join() || 'neither';
@@ -66,8 +67,6 @@ test.each([
   ['a', 'a sole leads copy i=51', 'first'],
   ['a follows copy', 'a follows', 'neither'],
   ['a sole copy', 'a sole closed', 'neither'],
-  ['a sole copy', 'a sole leads 0.3', 'first'],
-  ['a sole leads i=51', 'a sole leads 0.3', 'neither'],
 ])(
   'if two instances run on copies of one member\'s data directory, their states decide which one stops (states "%s" and "%s", stopping: %s)',
   (first, second, expected) => {
@@ -145,7 +144,7 @@ test('an instance checks for a split brain if another instance reports a cluster
 });
 
 test('an embedded instance warns about, and keeps checking, another instance that keeps running on a copy of its data directory', () => {
-  const [own, copy] = [reportOf('1', 'a sole leads i=51'), reportOf('2', 'a sole leads 0.3')];
+  const [own, copy] = [reportOf('1', 'a sole leads i=51'), reportOf('2', 'a sole leads')];
   expect(suspectsAmong(own, [copy, reportOf('3', 'b follows')])).toEqual(['2', 'leader']);
   expect(forkWarnings(own, evidenceOf(copy))).toEqual([expect.stringContaining('at 2 runs a copy')]);
 });

@@ -26,7 +26,7 @@ describe('the conditions for a new cluster', () => {
     ['has an address that another pod reuses', pod('b'), report('b', {}, { uid: 'x' }), 'another pod has that address'],
     ['shares its address with this pod', pod('b', { ip: 'a' }), undefined, 'another pod has that address'],
     ['uses another selector', pod('b'), report('b', {}, { selector: 'tier=web' }), 'another selector (tier=web)'],
-    ['does not identify its pod, like version 0.3', pod('b'), report('b', { pod: undefined }), 'does not use'],
+    ['does not identify its pod', pod('b'), report('b', { pod: undefined }), 'does not use'],
     ['has no grace period', pod('b', { gracePeriodSeconds: 0 }), report('b'), 'terminationGracePeriodSeconds: 0'],
   ])(
     'pods do not create a cluster automatically while a started pod does not meet the safety conditions (that pod %s)',
@@ -144,7 +144,7 @@ it.each<[string, Pod, Report]>([
   },
 );
 
-it('a 0.3 instance and an unresponsive pod each block automatic cluster creation, with separate reasons', () => {
+it('an instance with other `peers` and an unresponsive pod each block automatic cluster creation, with separate reasons', () => {
   expect(verdictOn([pod('b'), pod('c')], [report('a'), report('b', { pod: undefined })])).toMatchObject({
     obstacles: [{ reason: expect.stringContaining('does not use') }, { reason: expect.stringContaining('refused') }],
   });

@@ -379,9 +379,7 @@ it.each<[Partial<Origin>, string]>([
 });
 
 it.each([
-  ['runs version 0.4', { reason: 'theirs' }, {}, 'oldest reports: theirs'],
-  ['has not checked yet', { reason: 'theirs', isAddressProven: true }, {}, 'of the second'],
-  ['runs version 0.4 in another pod', { reason: 'theirs' }, { uid: 'other' }, 'of the second'],
+  ['has not checked yet', { reason: 'theirs' }, {}, 'of the second'],
   ['is leaving', { isLeaving: true }, { finding: { type: 'blocked', reason: 'theirs' } }, 'of the second'],
   ['has lost its address', {}, { uid: 'other', finding: { type: 'blocked', reason: 'theirs' } }, 'of the second'],
 ] as const)('whose finding a pod in a large fleet adopts if the oldest %s', async (_, more, ofPod, reason) => {

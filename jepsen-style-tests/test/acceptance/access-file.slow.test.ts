@@ -6,8 +6,8 @@ import { Release } from '@lockd/testkit';
 import { createNode } from 'lockd';
 import { expect, onTestFinished, test } from 'vitest';
 
-test('a 0.2.0 client under access control can lock its permitted prefix, and reports denied names, an exceeded quota and a stolen lock', async () => {
-  const release = new Release('0.2.0');
+test('a client of the last release under access control can lock its permitted prefix, and reports denied names, an exceeded quota and a stolen lock', async () => {
+  const release = new Release();
   const directory = mkdtempSync(join(tmpdir(), 'lockd-access-'));
   const accessFile = join(directory, 'access.json');
   const sha256 = createHash('sha256').update('billing').digest('hex');
