@@ -85,7 +85,7 @@ const commands = {
     locks.schedule(
       'import',
       `${due.getUTCSeconds()} ${due.getUTCMinutes()} * * * *`,
-      { onError },
+      { timeZone: 'UTC', onError },
       async ({ signal }) => {
         seen.runs++;
         await backlog(ms, task);

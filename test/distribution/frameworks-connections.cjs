@@ -75,7 +75,9 @@ exports.arrange = (lockdModule, ReportsService, workerHooks) => {
       }
       return {
         onApplicationBootstrap() {
-          const job = locks.schedule('batch', '0 3 1 1 *', ({ each }) => each('use', [1], { id: String }, item));
+          const job = locks.schedule('batch', '0 3 1 1 *', { timeZone: 'UTC' }, ({ each }) =>
+            each('use', [1], { id: String }, item),
+          );
           // The shutdown interrupts the run after its item.
           job.runNow().catch(() => {});
         },

@@ -33,7 +33,9 @@ exports.addWork = (app, { credit }) => {
     );
   }
   app.addHook('onListen', async () => {
-    const job = locks.schedule('batch', '0 3 1 1 *', ({ each }) => each('query', [1], { id: String }, item));
+    const job = locks.schedule('batch', '0 3 1 1 *', { timeZone: 'UTC' }, ({ each }) =>
+      each('query', [1], { id: String }, item),
+    );
     // The shutdown interrupts the run after its item.
     job.runNow().catch(() => {});
   });

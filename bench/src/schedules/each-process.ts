@@ -40,7 +40,9 @@ function runBatch(
     for (let item = 0; hasItem(item); item++) yield item;
   }
   return locks
-    .schedule('batch', '@yearly', ({ each }) => each(step, items(), { id: String, concurrency }, work))
+    .schedule('batch', '@yearly', { timeZone: 'UTC' }, ({ each }) =>
+      each(step, items(), { id: String, concurrency }, work),
+    )
     .runNow();
 }
 

@@ -78,7 +78,7 @@ for (let day = 0; day <= days; day++) {
   const client = await connect({ transport: node.localTransport(), sessionTtl: '5m', requestTimeout: '5m' });
   let runs = 0;
   const jobs = Array.from({ length: daily }, (_, id) =>
-    client.schedule(`report/customer-${id}`, '@daily', () => runs++),
+    client.schedule(`report/customer-${id}`, '@daily', { timeZone: 'UTC' }, () => runs++),
   );
   const count = async (): Promise<number> => (day === 0 ? (await client.listSchedules()).length : runs);
   await until(`the schedules of day ${day}`, async () => (await count()) >= daily, DEADLINE_MS, 20);

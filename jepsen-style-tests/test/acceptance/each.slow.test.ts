@@ -31,7 +31,7 @@ test('`each` works on a node of the last release with an access rule, ends its l
   const customers = Array.from({ length: 100 }, (_, index) => index);
   const sent: number[] = [];
   let concurrency = 20;
-  const job = locks.schedule('invoices', '@yearly', ({ each }) =>
+  const job = locks.schedule('invoices', '@yearly', { timeZone: 'UTC' }, ({ each }) =>
     each('send', customers, { id: String, concurrency }, (customer) => sent.push(customer)),
   );
   await expect(job.runNow()).rejects.toMatchObject({ code: 'LOCKD_OVERLOADED' });

@@ -19,7 +19,7 @@ module.exports = async function embedObserved(embed, options) {
     assert.equal(countLogged(step), 1);
     assert.ok((await locks.cluster.metrics()).includes(`\n${metric}\n`));
     spans.length = 0;
-    const job = locks.schedule('yearly', '@yearly', () =>
+    const job = locks.schedule('yearly', '@yearly', { timeZone: 'UTC' }, () =>
       locks.semaphore(`permits ${options.port}`, { limit: 1 }).withPermit({ wait: '60s' }, checkTransaction),
     );
     await job.runNow();

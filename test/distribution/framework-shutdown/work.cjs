@@ -63,7 +63,7 @@ async function item(id) {
 }
 
 function startBatch() {
-  const job = locks.schedule('billing', '0 3 1 1 *', ({ each }) =>
+  const job = locks.schedule('billing', '0 3 1 1 *', { timeZone: 'UTC' }, ({ each }) =>
     each('charge', Array(100).keys(), { id: String, concurrency: 10 }, item),
   );
   // The shutdown interrupts the run.

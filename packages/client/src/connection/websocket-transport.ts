@@ -70,11 +70,6 @@ export type SocketOptions = Pick<WebSocketTransportOptions, 'tls' | 'headers' | 
   readonly isDirect?: boolean;
 };
 
-/** Creates the default transport. It uses `ws` in Node.js, and the platform's WebSocket in browsers and workers. */
-export function webSocketTransport(options: WebSocketTransportOptions = {}): Transport {
-  return transportFor('application', options);
-}
-
 /** The connections of `embed()` bypass the application's mocks and proxy agents: see `node/direct.ts`. */
 export function transportFor(owner: 'application' | 'embed', options: WebSocketTransportOptions): Transport {
   const subprotocols = options.codec === 'json' ? [SUBPROTOCOL_JSON] : [SUBPROTOCOL_MSGPACK, SUBPROTOCOL_JSON];

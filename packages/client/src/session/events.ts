@@ -1,5 +1,4 @@
-import type { LossReason } from '../errors/errors.ts';
-import { warnOnce } from '../protocol/index.ts';
+import { invalid, type LossReason } from '../errors/errors.ts';
 import type { InContext, KeepContext } from '../time/context.ts';
 
 /**
@@ -60,14 +59,9 @@ export class Emitter {
    * of them is removed.
    */
   on<Name extends keyof ClientEvents>(name: Name, listener: Listener<Name>): () => void {
-    // Only warn, because existing programs listen for events such as `error`.
     if (!Object.hasOwn(EVENTS, name))
-      warnOnce(
-        'LOCKD_INVALID',
-        `there is no event ${JSON.stringify(name)}: the events are ${Object.keys(EVENTS).join(', ')}`,
-      );
-    if (typeof listener !== 'function')
-      warnOnce('LOCKD_INVALID', `on(${JSON.stringify(name)}, listener) needs a function to call`);
+      throw invalid(`there is no event ${JSON.stringify(name)}: the events are ${Object.keys(EVENTS).join(', ')}`);
+    if (typeof listener !== 'function') throw invalid(`on(${JSON.stringify(name)}, listener) needs a function to call`);
     const listeners = this.#listeners.get(name) ?? new Map<(event: never) => void, Registration>();
     this.#listeners.set(name, listeners);
     const inContext = this.#keepContext();

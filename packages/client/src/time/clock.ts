@@ -39,6 +39,12 @@ export function dateOf(wallMs: number): Date {
   return new Date(wallMs);
 }
 
+/** Returns the process's time zone, if it has the name of a region, such as `Europe/Berlin`. */
+export function localZoneName(): string | undefined {
+  const { timeZone } = new Intl.DateTimeFormat().resolvedOptions();
+  return /^(?!Etc\/).+\//.test(timeZone) ? timeZone : undefined;
+}
+
 export function warningClockOf(clock: Clock): WarningClock {
   return { wallMs: () => clock.now().wallMs, after: (delayMs, callback) => clock.after(delayMs, callback, false) };
 }

@@ -16,31 +16,30 @@ async function setUp() {
   };
 }
 
-test.each([
-  ['acquire', 'a', 'withLock(name, options, fn)'],
-  ['tryAcquire', 'a', 'withLock(name, { wait: 0 }, fn)'],
-  ['tryLock', 'a', 'withLock(name, { wait: 0 }, fn)'],
-  ['acquireAll', ['a'], 'withAll(names, options, fn)'],
-] as const)('%s warns of a function after its options, and still returns the lock', async (call, name, advice) => {
+test.each<[string, string, (client: LockClient) => (...args: never[]) => Promise<unknown>]>([
+  ['acquire', 'withLock(name, options, fn)', (client) => client.acquire.bind(client, 'a')],
+  ['tryAcquire', 'withLock(name, { wait: 0 }, fn)', (client) => client.tryAcquire.bind(client, 'a')],
+  ['tryLock', 'withLock(name, { wait: 0 }, fn)', (client) => client.tryLock.bind(client, 'a')],
+  ['acquireAll', 'withAll(names, options, fn)', (client) => client.acquireAll.bind(client, ['a'])],
+  ['keyed.acquire', 'withLock(name, options, fn)', ({ keyed }) => keyed.acquire.bind(keyed, 'a')],
+  ['semaphore.acquire', 'withPermit(options, fn)', (client) => ofSemaphore(client, 'acquire')],
+  ['semaphore.tryAcquire', 'withPermit({ wait: 0 }, fn)', (client) => ofSemaphore(client, 'tryAcquire')],
+])('%s refuses a function, takes no lock, and suggests %s', async (call, advice, methodOf) => {
   const { world, cluster, client, warnings } = await setUp();
   const fn = vi.fn<() => void>();
-  const untyped = client[call].bind(client) as (...args: unknown[]) => Promise<unknown>;
-  await expect(untyped(name, 5, 'no function')).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
-  expect(warnings()).toEqual([]);
-  await soon(world, untyped(name, {}, fn));
-  expect(warnings()).toEqual([expect.stringContaining(`LOCKD_IGNORED_FUNCTION \`${call}\``)]);
-  expect(warnings()[0]).toContain(advice);
-  expect(cluster.holder('a')).toBeDefined();
-  expect(fn).not.toHaveBeenCalled();
+  for (const args of [[fn], [{ lease: '1m' }, fn]])
+    await expect(methodOf(client)(...(args as never[]))).rejects.toMatchObject({
+      code: 'LOCKD_INVALID',
+      message: expect.stringContaining(`\`${call}\` only returns a lock, and runs no function: use ${advice}`),
+    });
+  await world.settle();
+  expect([cluster.holder('a'), fn.mock.calls, warnings()]).toEqual([undefined, [], []]);
 });
 
-test('a function in the place of the options is refused, with a warning that names the right call', async () => {
-  const { client, warnings } = await setUp();
-  const fn = vi.fn<() => void>() as never;
-  await expect(client.tryLock('a', fn)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
-  await expect(client.semaphore('s', { limit: 2 }).acquire(fn)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
-  expect(warnings()).toEqual([expect.stringContaining('Use withLock('), expect.stringContaining('Use withPermit(')]);
-});
+function ofSemaphore(client: LockClient, call: 'acquire' | 'tryAcquire'): () => Promise<unknown> {
+  const semaphore = client.semaphore('a', { limit: 2 });
+  return semaphore[call].bind(semaphore);
+}
 
 type Body = (...args: never[]) => unknown;
 type Done = () => void;
@@ -91,7 +90,7 @@ describe.each<[string, (client: LockClient, name: string, body: () => unknown) =
   ['withPermit', (client, name, body) => client.semaphore(name, { limit: 2 }).withPermit(body)],
   ['once', (client, name, body) => client.once(name, { key: 'k' }, body)],
   ['cronJob', (client, name, body) => client.cronJob(name, { key: '2027-03-01' }, body)],
-  ['schedule', (client, name, body) => client.schedule(name, '@monthly', body).runNow()],
+  ['schedule', (client, name, body) => client.schedule(name, '@monthly', { timeZone: 'UTC' }, body).runNow()],
   ['election.run', (client, name, body) => client.election(name).run(body)],
   ['locks.request', (client, name, body) => client.locks.request(name, body)],
 ])('%s', (call, run) => {
@@ -99,10 +98,26 @@ describe.each<[string, (client: LockClient, name: string, body: () => unknown) =
     ['a generator function', 'a generator', rows],
     ['a promise of an async generator', 'a generator', async () => stream()],
     ['a transpiled generator', 'a generator', () => ({ next: nothing, throw: nothing, [Symbol.iterator]: rows })],
-    ['an async iterable', 'an async iterable', () => ({ [Symbol.asyncIterator]: stream })],
-    ['a running pipe', 'a stream', () => new PassThrough().pipe(new PassThrough())],
     ['an observable', 'an observable', () => observable],
     ['a promise of an observable', 'an observable', async () => ({ subscribe: nothing, pipe: nothing })],
+  ])('rejects %s, frees the lock, and records no job', async (_, what, body) => {
+    const { world, cluster, client, warnings } = await setUp();
+    const result = outcome(run(client, 'a', body));
+    await world.settle();
+    expect(result.error).toMatchObject({
+      code: 'LOCKD_INVALID',
+      outcome: 'unknown',
+      message: expect.stringMatching(`\`${call}\` for "a" returned ${what}`),
+    });
+    const { completions } = await soon(world, client.inspect('a'));
+    expect(completions?.filter(({ key }) => !key.startsWith('lockd:schedule exists')) ?? []).toEqual([]);
+    expect([cluster.holder('a'), warnings().filter(isOfWork)]).toEqual([undefined, []]);
+  });
+
+  test.each<[string, string, Body]>([
+    ['an async iterable', 'an async iterable', () => ({ [Symbol.asyncIterator]: stream })],
+    ['a running pipe', 'a stream', () => new PassThrough().pipe(new PassThrough())],
+    ['a connectable observable', 'an observable', () => ({ ...observable, connect: nothing })],
     ['`done` after the lock', 'a second parameter', (_lock: HeldLock, done: Done) => nothing(done)],
     ['`done` in a bound function', 'a second parameter', bound((_lock: HeldLock, done: Done) => nothing(done))],
     ['a minified callback', 'a second parameter', (a: HeldLock, b: Done) => nothing(a, () => b())],

@@ -110,12 +110,9 @@ describe('tryLock', () => {
     expect(calls[2]?.value).toMatchObject({ name: 'busy', held: true });
   });
 
-  test('tryLock() rejects an unknown option, which tryAcquire() ignores', async () => {
-    const { world, client } = await connected();
+  test('tryLock() rejects an unknown option, even with `strict: false`', async () => {
+    const { client } = await connected({ strict: false });
     await expect(client.tryLock('a', { ttl: 5000 } as never)).rejects.toThrow(/no option `ttl`: did you mean `lease`/);
-    const acquired = outcome(client.tryAcquire('a', { ttl: 5000 } as never));
-    await world.settle();
-    expect(acquired.value).toMatchObject({ ok: true });
   });
 });
 

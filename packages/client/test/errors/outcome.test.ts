@@ -205,7 +205,7 @@ describe('a call of several steps has the outcome `unknown`', () => {
 
   test.each<[string, (scene: Scene, body: () => void) => Promise<unknown>]>([
     ['once', ({ client }, body) => client.once('a', { key: 'order-1' }, body)],
-    ['runNow', ({ client }, body) => client.schedule('a', '@yearly', body).runNow()],
+    ['runNow', ({ client }, body) => client.schedule('a', '@yearly', { timeZone: 'UTC' }, body).runNow()],
   ])('if the function of `%s` has run, and its record is refused', async (_name, call) => {
     vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     const scene = await connected();
@@ -225,7 +225,7 @@ describe('a call of several steps has the outcome `unknown`', () => {
   test('if `each` has run an item, and the lock of the next is refused', async () => {
     vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     const scene = await connected();
-    const job = scene.client.schedule('a', '@yearly', (tick) =>
+    const job = scene.client.schedule('a', '@yearly', { timeZone: 'UTC' }, (tick) =>
       tick.each('send', [1, 2], { id: (row) => row }, () => refuseFinally(scene, ([type]) => type === 'acquire')),
     );
     const running = outcome(job.runNow());

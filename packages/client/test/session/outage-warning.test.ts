@@ -66,7 +66,7 @@ describe('a client that cannot replace its lost session', () => {
     const { world, cluster, client } = await worker({ background: true });
     cluster.occupy('poller');
     outcome(client.election('poller').run(() => {}));
-    client.schedule('report', '@yearly', { maxHold: '1m' }, () => {});
+    client.schedule('report', '@yearly', { timeZone: 'UTC', maxHold: '1m' }, () => {});
     await world.settle();
     cutOff(cluster);
     await world.advance(2 * WARNED_MS);

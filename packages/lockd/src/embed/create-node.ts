@@ -1,4 +1,4 @@
-import { meantName } from '@lockd/client/internal';
+import { isTypo, meantName } from '@lockd/client/internal';
 import { warnOnce } from '@lockd/client/protocol';
 import { newPathProblem } from '../config/new-path.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
@@ -34,9 +34,11 @@ export async function createNode(
   configuration: NodeConfiguration,
   options: EmbeddingOptions = {},
 ): Promise<EmbeddedNode> {
+  const mistake = mistakeOf(configuration ?? {}, options ?? {});
+  if (mistake !== undefined) throw new NodeStartError('configuration', mistake, undefined);
   const { log, onFatal, thread } = options ?? {};
   const given = { log: log && adaptLogger(log), onFatal, thread };
-  warnOfMistakes(configuration, given);
+  warnOfDataDir(configuration?.dataDir);
   refuseJsdom();
   try {
     return await (given.thread === 'caller'
@@ -82,18 +84,32 @@ async function startInCallersThread(
   };
 }
 
-/** Warns about unknown options, which have no effect, and about a data directory whose name is probably a mistake. */
-function warnOfMistakes(configuration: NodeConfiguration, { thread }: EmbeddingOptions): void {
-  if (thread !== undefined && thread !== 'own' && thread !== 'caller')
-    warnOnce('LOCKD_IGNORED_OPTION', "`thread` must be 'own' or 'caller': using 'own'");
-  const problem =
-    typeof configuration?.dataDir === 'string' ? newPathProblem(configuration.dataDir, 'directory') : undefined;
-  if (problem !== undefined) warnOnce('LOCKD_DATA_DIR_PATH', `\`dataDir\` ${problem}`);
-  for (const given of Object.keys(configuration ?? {})) {
-    if (Object.hasOwn(NODE_SETTINGS, given)) continue;
-    const meant = meantName(given, Object.keys(NODE_SETTINGS), (typed, known) => known.startsWith(typed));
-    const suggestion = meant === undefined ? '' : `: did you mean \`${meant}\`?`;
-    const hint = Object.hasOwn(OPTIONS, given) ? ': pass it in the second argument' : suggestion;
-    warnOnce('LOCKD_IGNORED_OPTION', `\`createNode\` has no setting \`${given}\`${hint}`);
+/** Describes the first unknown setting or option. A misspelled `secret`, for example, would leave the node open. */
+function mistakeOf(configuration: object, options: EmbeddingOptions): string | undefined {
+  const setting = unknownIn(configuration, NODE_SETTINGS);
+  if (setting !== undefined) {
+    const hint = Object.hasOwn(OPTIONS, setting) ? ': pass it in the second argument' : hintOf(setting, NODE_SETTINGS);
+    return `\`createNode\` has no setting \`${setting}\`${hint}`;
   }
+  const option = unknownIn(options, OPTIONS);
+  if (option !== undefined) {
+    const hint = Object.hasOwn(NODE_SETTINGS, option) ? ': pass it in the first argument' : hintOf(option, OPTIONS);
+    return `\`createNode\` has no option \`${option}\`${hint}`;
+  }
+  return [undefined, 'own', 'caller'].includes(options.thread) ? undefined : "`thread` must be 'own' or 'caller'";
+}
+
+function unknownIn(given: object, known: object): string | undefined {
+  return Object.entries(given).find(([name, value]) => value !== undefined && !Object.hasOwn(known, name))?.[0];
+}
+
+function hintOf(typed: string, known: object): string {
+  const names = Object.keys(known);
+  const meant = meantName(typed, names, isTypo, (start, name) => name.startsWith(start));
+  return meant === undefined ? `: it takes ${names.join(', ')}` : `: did you mean \`${meant}\`?`;
+}
+
+function warnOfDataDir(dataDir: unknown): void {
+  const problem = typeof dataDir === 'string' ? newPathProblem(dataDir, 'directory') : undefined;
+  if (problem !== undefined) warnOnce('LOCKD_DATA_DIR_PATH', `\`dataDir\` ${problem}`);
 }

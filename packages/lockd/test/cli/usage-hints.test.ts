@@ -17,6 +17,7 @@ test.each([
   ['history a --at 2026-01-31 03:10', "--at '…'"],
   ['history --prefix=billing/', 'takes no value'],
   ['history a --at 03:10 --since 1h', 'either --at'],
+  ['history a --since 1M', 'write 1m for minutes'],
   ['history a --since 2026-01-02 --until 2026-01-01', 'after --until'],
   ['release a --force --reason it hangs', "--reason '…'"],
   ['ls --token hunter2', 'LOCKD_CREDENTIALS or --credentials'],

@@ -130,7 +130,7 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     let items: Iterable<number> = [1, 2, 3, 4];
     let finish = (): void => {};
     const finished = new Promise<void>((resolve) => (finish = resolve));
-    const job = client.schedule('billing/batch', '@yearly', ({ each }) =>
+    const job = client.schedule('billing/batch', '@yearly', { timeZone: 'UTC' }, ({ each }) =>
       each('<img src=x>', items, { id: String }, (item) => item === 4 && finished),
     );
     onTestFinished(async () => void (await job.stop().then(() => client.forgetSchedule(job.name))));

@@ -71,7 +71,7 @@ test('clients of one directory share an instance, which leaves and stops with th
 test('`schedule` and `close` work without their client as `this`', async () => {
   // oxlint-disable-next-line typescript/unbound-method
   const { schedule, close } = await open();
-  const job = schedule('report', '@yearly', () => {});
+  const job = schedule('report', '@yearly', { timeZone: 'UTC' }, () => {});
   await close();
   expect([job.next, calls]).toEqual([undefined, ['start', 'leave 10000', 'stop']]);
 });
@@ -172,23 +172,23 @@ test('a schedule that runs on two clients of a process causes one warning', asyn
   const duplicates = () => warnings.filter((text) => text.includes('two clients'));
   const schedule = async (prefix: string, ...names: string[]) => {
     const client = await open({ prefix });
-    for (const name of names) client.schedule(name, '0 0 29 2 *', () => {});
+    for (const name of names) client.schedule(name, '0 0 29 2 *', { timeZone: 'UTC' }, () => {});
     return client;
   };
   await (await schedule('a:', 'job')).close();
-  await schedule('a:', 'job', 'job', 'second', 'third');
+  await schedule('a:', 'job', 'second', 'third');
   await schedule('b:', 'job');
   expect(duplicates()).toEqual([]);
-  await schedule('a:', 'job', 'job');
+  await schedule('a:', 'job');
   await schedule('a:', 'job');
   expect(duplicates()).toEqual([including('"a:job"')]);
 });
 
-test('the error for an unknown option names embed, and lists the options of embed', async () => {
-  const opening = open({ strict: true, zebra: 1 } as never);
-  await expect(opening).rejects.toThrow(
+test('an unknown option is refused before an instance starts, with the options of embed', async () => {
+  await expect(open({ zebra: 1 } as never)).rejects.toThrow(
     /^`embed` has no option `zebra`: the options are peers, (?!.*endpoints).*sessionTtl/,
   );
+  expect(calls).toEqual([]);
 });
 
 const recordingLogger = () => ({ ...silentLogger, info: vi.fn<Logger['info']>(), warn: vi.fn<Logger['warn']>() });
@@ -197,7 +197,7 @@ test('a logger gets each warning once, with only its code, until its last client
   const warnings = processWarnings();
   const log = recordingLogger();
   instance.stop = async () => warnOnce('LOCKD_HANDOVER_FAILED', 'while closing');
-  const [first, second] = [await open({ log, ...{ colour: 'a' } }), await open({ log })];
+  const [first, second] = [await open({ log, strict: false, ...{ colour: 'a' } }), await open({ log })];
   warnOnce('LOCKD_INVALID', 'with two clients');
   await first.close();
   await first.close();

@@ -123,7 +123,7 @@ describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
       }
     };
     const frequent = client.schedule('every-second', '* * * * * *', () => {});
-    client.schedule('nightly', '0 3 * * *', () => {});
+    client.schedule('nightly', '0 3 * * *', { timeZone: 'UTC' }, () => {});
     client.schedule('long', '* * * * * *', { maxHold: '2h' }, () => cluster.sleep('390s'));
     await scrapeFor(7);
 

@@ -58,7 +58,7 @@ describe('a crashed client of a test cluster', () => {
     notices.ofPromise('waiter', client.withLock('taken', { wait: '5s' }, notices.listener('waiter started')));
     notices.ofPromise('holder', client.withLock('held', { maxHold: '5s' }, notices.holder('holder')));
     notices.ofPromise('leader', client.election('leader').run(notices.holder('leader')));
-    client.schedule('report', '0 3 * * *', notices.listener('tick started'));
+    client.schedule('report', '0 3 * * *', { timeZone: 'UTC' }, notices.listener('tick started'));
     const lock = await client.acquire('plain');
     for (const event of ['connected', 'disconnected', 'suspect', 'recovered', 'lost', 'opened'] as const)
       client.on(event, notices.listener(event));
@@ -106,7 +106,7 @@ describe('a crashed client of a test cluster', () => {
     ['once', (client, name, work) => client.once(name, { key: 'k' }, work)],
     ['election', (client, name, work) => client.election(name).run(work)],
     ['Web Locks', (client, name, work) => client.locks.request(name, work)],
-    ['schedule', (client, name, work) => client.schedule(name, '0 3 * * *', work)],
+    ['schedule', (client, name, work) => client.schedule(name, '0 3 * * *', { timeZone: 'UTC' }, work)],
   ])('starts no function of %s whose lock was granted together with that of the crashing one', async (_, call) => {
     const cluster = await start();
     const client = await cluster.connect();

@@ -58,10 +58,15 @@ test('a shutdown without a quorum ends by itself', async () => {
 
 test('mistakes in the options are reported', async () => {
   const warnings = processWarnings();
-  const locks = await (await start()).embed({ peers: 'dns:a', ...{ minVoter: 3 } });
-  expect(warnings).toEqual([including('did you mean `minVoters`')]);
-  await expect(locks.close({ handover: 'soon' as never })).rejects.toThrow('`handover`');
-  await expect(locks.cluster.leave({ drain: 1 } as never)).rejects.toThrow('no option `drain`');
+  await expect(testCluster({ sead: 2 } as never)).rejects.toThrow('no option `sead`: did you mean `seed`');
+  const cluster = await start();
+  await expect(cluster.connect({ clockOfset: 1 } as never)).rejects.toThrow('did you mean `clockOffset`');
+  await expect(cluster.embed({ peers: 'dns:a', ...{ minVoter: 3 } })).rejects.toThrow('did you mean `minVoters`');
+  await expect(cluster.advance('1M' as never)).rejects.toThrow('write 1m for minutes');
+  const locks = await cluster.embed({ peers: 'dns:a' });
+  await expect(locks.close({ handover: '1M' as never })).rejects.toThrow(/`handover`.*write 1m for minutes/);
+  await locks.cluster.leave({ drain: 1 } as never);
+  expect(warnings).toEqual([including('`leave` has no option `drain`')]);
   expect(await locks.cluster.settled()).toBe('ready');
 });
 
@@ -71,8 +76,8 @@ test('a job with real I/O finishes in runNow(), and in stop() once its tick has 
   let finished = 0;
   const work = () => sleep(50).then(() => ++finished);
   const locks = await cluster.embed();
-  expect(await locks.schedule('manual', '0 9 * * *', work).runNow()).toBe(1);
-  const job = locks.schedule('due', '0 3 * * *', () => {
+  expect(await locks.schedule('manual', '0 9 * * *', { timeZone: 'UTC' }, work).runNow()).toBe(1);
+  const job = locks.schedule('due', '0 3 * * *', { timeZone: 'UTC' }, () => {
     started.abort();
     return work();
   });

@@ -367,7 +367,11 @@ describe('the batch recipes', () => {
     const globals = {
       locks: {
         once: locks.once.bind(locks),
-        schedule: (...args: Parameters<LockClient['schedule']>) => jobs.push(locks.schedule(...args)),
+        schedule(...args: Parameters<LockClient['schedule']>) {
+          // A later recipe replaces an earlier one, as in a deploy.
+          void jobs.findLast(({ name }) => name === args[0])?.stop();
+          jobs.push(locks.schedule(...args));
+        },
       },
       pool: { query: async (_: string, [after = 0] = []) => ({ rows: customers.filter(({ id }) => id > after) }) },
       ...{ timeZone: 'UTC', monthOf: monthIn('UTC'), onError() {} },

@@ -21,7 +21,7 @@ describe('the wall clock', () => {
     const cluster = await start({ startDate: '2027-03-01T03:59:50+01:00' });
     const client = await cluster.connect({ clockOffset: '-5s', strict: true });
     const times: string[] = [];
-    client.schedule('report', '*/1 3 * * *', () => times.push(cluster.date.toISOString()));
+    client.schedule('report', '*/1 3 * * *', { timeZone: 'UTC' }, () => times.push(cluster.date.toISOString()));
     await cluster.advance('20s');
     await cluster.setClockOffset(client, 2000);
     await cluster.advance('50s');

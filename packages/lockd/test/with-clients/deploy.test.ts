@@ -121,14 +121,16 @@ const started =
   };
 const schedule = started((app, work) =>
   app.atStart((own) =>
-    own.jobs.push(own.locks.schedule(app.name, '0 3 * * *', { onError: own.log }, (tick) => work(own, tick))),
+    own.jobs.push(
+      own.locks.schedule(app.name, '0 3 * * *', { timeZone: 'UTC', onError: own.log }, (tick) => work(own, tick)),
+    ),
   ),
 );
 const cronJob = started(({ serving, name }, work) =>
   serving.map((own) => own.locks.cronJob(name, { key: '2027-03' }, (lock) => work(own, lock)).catch(own.log)),
 );
 const runNow = started(({ serving: [own], name }, work) =>
-  own.serve(() => own.locks.schedule(name, '@yearly', (tick) => work(own, tick)).runNow()),
+  own.serve(() => own.locks.schedule(name, '@yearly', { timeZone: 'UTC' }, (tick) => work(own, tick)).runNow()),
 );
 const migration = started((app, work) =>
   app.atStart((own) => own.locks.withLock(app.name, { wait: Infinity }, (lock) => work(own, lock)).catch(own.log)),

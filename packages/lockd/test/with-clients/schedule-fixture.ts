@@ -25,16 +25,23 @@ export async function setUp(level?: number) {
   /** The process warnings, each as its code and its message. */
   const warnings = (): string[] => warn.mock.calls.map(([message, options]) => `${options?.code} ${String(message)}`);
   const errors: unknown[] = [];
+  const jobs = new Map<LockClient, ScheduledJob>();
+  /** A second call for one client restarts its schedule. */
   const schedule = (
     client: LockClient,
     pattern: string,
     body: (tick: Tick) => unknown = () => {},
     options?: ScheduleOptions,
-  ): ScheduledJob =>
-    client.schedule('job', pattern, { onError: (error) => errors.push(error), ...options }, (tick) => {
+  ): ScheduledJob => {
+    void jobs.get(client)?.stop();
+    const own = { timeZone: 'UTC', onError: (error: unknown) => errors.push(error), ...options };
+    const job = client.schedule('job', pattern, own, (tick) => {
       starts.push(timeOf(tick.scheduledAt));
       return body(tick);
     });
+    jobs.set(client, job);
+    return job;
+  };
   /** Blocks a client's requests, but not the responses. Returns a function that reconnects it. */
   const blockRequests = (client: LockClient): (() => void) => {
     for (const node of nodes) internet.cut(hostOf(client), node);

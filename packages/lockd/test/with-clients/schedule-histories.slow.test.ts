@@ -129,6 +129,7 @@ class World {
       };
       const options = {
         onError,
+        timeZone: 'UTC',
         catchUp: 40 * SECOND,
         ...(name === 'limited' && { maxHold: MAX_HOLD }),
       };

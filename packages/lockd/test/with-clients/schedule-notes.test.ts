@@ -222,17 +222,12 @@ describe('gaps', () => {
 });
 
 describe('mistakes', () => {
-  test('a second pattern under one name, and an ambiguous pattern, each warn once', async () => {
+  test('a pattern with both day and weekday warns once', async () => {
     const { a, schedule, warnings } = await setUp();
-    schedule(a, DAILY);
-    await schedule(a, DAILY).stop();
     schedule(a, HOURLY);
     expect(warnings()).toEqual([]);
     for (const pattern of ['0 9 1-7 * 1', '0 9 1-7 * 2']) schedule(a, pattern);
-    expect(warnings()).toEqual([
-      expect.stringMatching(/^LOCKD_SCHEDULE_AMBIGUOUS /),
-      expect.stringMatching(/^LOCKD_SCHEDULE_REPLACED .*"0 \* \* \* \* UTC"/),
-    ]);
+    expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_SCHEDULE_AMBIGUOUS /)]);
   });
 
   test.each([true, false])(

@@ -1,6 +1,7 @@
+import { LIMITS } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
 import { failTick } from '../../src/cli/commands/fail-tick.ts';
-import { DAILY, MINUTELY, setUp, untilAborted } from './schedule-fixture.ts';
+import { DAILY, MINUTELY, PREFIX, setUp, untilAborted } from './schedule-fixture.ts';
 
 const THOROUGH = { tags: 'thorough' };
 
@@ -72,6 +73,85 @@ test.each(['resumeSchedule', 'unreserve'] as const)(
     expect(starts).toEqual(['01T03:00']);
   },
 );
+
+test.each([
+  ['before it stays skipped', '01T03:10:10', []],
+  ['after it is made up', '01T03:09:50', ['01T03:10']],
+])('after a resume that is killed at any step, a tick %s', async (_, time, madeUp) => {
+  const outcomes = new Set<boolean>();
+  for (let steps = 1; steps <= 4; steps++) {
+    const { cluster, a, b, schedule, starts, pause, lag, row, jumpTo, expectQuiet } = await open();
+    const job = schedule(a, MINUTELY);
+    await cluster.advance('3s');
+    await pause(3600);
+    await job.stop();
+    await jumpTo(time);
+    lag(b, 100);
+    void b.resumeSchedule('job');
+    await cluster.advance(100 * steps - 50);
+    void cluster.crash(b);
+    await cluster.killLeader();
+    await cluster.advance('15s');
+    const isPaused = (await row())?.pausedUntil !== undefined;
+    outcomes.add(isPaused);
+    schedule(a, MINUTELY);
+    await cluster.advance('1s');
+    expect(starts.slice(1)).toEqual(isPaused ? [] : madeUp);
+    await expectQuiet();
+    await cluster.close();
+  }
+  expect(outcomes.size).toBe(2);
+});
+
+test.each([
+  ['starts after its end', 59, '-20s'],
+  ['starts after its end, but before the tick by its clock', 59, '-30s'],
+  ['has waited for its end', 0, '-30s'],
+] as const)(
+  'an instance with a slow clock that %s skips the last tick of a pause',
+  async (_, startSeconds, clockOffset) => {
+    const { cluster, a, connect, schedule, starts, pause, expectQuiet } = await open();
+    const job = schedule(a, MINUTELY);
+    await cluster.advance('3s');
+    await job.stop();
+    await cluster.advance('20s');
+    expect(await pause(55)).toEqual(new Date('2027-03-01T03:01:16Z'));
+    await cluster.advance(1000 * startSeconds);
+    schedule(await connect({ clockOffset }), MINUTELY);
+    await cluster.advance(1000 * (135 - startSeconds));
+    expect(starts).toEqual(['01T03:00', '01T03:02']);
+    await expectQuiet();
+  },
+);
+
+test('a resume shortly before the end of its pause takes effect at once, and does not shorten the next pause', async () => {
+  const { cluster, a, operator, schedule, pause, expectQuiet } = await open();
+  const seconds: number[] = [];
+  schedule(a, '@every 2s', ({ scheduledAt }) => seconds.push(scheduledAt.getUTCSeconds()));
+  await cluster.advance('3s');
+  await pause(30);
+  await cluster.advance('4s');
+  await cluster.advanceUntil(operator.resumeSchedule('job'));
+  await cluster.advance('2s');
+  await pause(6);
+  await cluster.setClockOffset(a, '-2s');
+  await cluster.advance('10s');
+  expect(seconds).toEqual([0, 6, 14]);
+  await expectQuiet();
+});
+
+test('a schedule with the longest name can be paused and resumed', async () => {
+  const { cluster, a, operator, warnings } = await open();
+  const name = 'x'.repeat(LIMITS.maxNameBytes - PREFIX.length);
+  const seconds: number[] = [];
+  a.schedule(name, '@every 2s', ({ scheduledAt }) => seconds.push(scheduledAt.getUTCSeconds()));
+  await cluster.advance('3s');
+  await cluster.advanceUntil(operator.pauseSchedule(name, { for: '1h' }));
+  await cluster.advance('4s');
+  expect(await cluster.advanceUntil(operator.resumeSchedule(name))).toBe(true);
+  await cluster.advance('2s');
+  expect([seconds, warnings()]).toEqual([[0, 6], []]);
+});
 
 test('a downtime after a pause is overdue, and a gap from the end of the pause', THOROUGH, async () => {
   const { cluster, a, schedule, warnings, row, pause, jumpTo } = await open();

@@ -63,10 +63,10 @@ test('an admin route runs the job, and gets its error', async () => {
 });
 
 test('a job that runs at start does so once for each release', async () => {
-  const { cluster, a, b } = await setUp();
+  const { cluster, connect } = await setUp();
   const runs: string[] = [];
   for (const RELEASE of ['1.0', '1.1', '1.0']) {
-    for (const client of [a, b])
+    for (const client of [await connect(), await connect()])
       run('Run at start', { locks: client, process: { env: { RELEASE } }, work: () => runs.push(RELEASE) });
     await cluster.advance(100);
   }

@@ -19,7 +19,7 @@ test('lockd:skipped names every schedule with a gap, also beyond the rate limit 
   const { cluster, a, jumpTo, warnings } = await setUp();
   const ranges = skippedRanges();
   const names = Array.from({ length: 110 }, (_, customer) => `invoices/${customer}`);
-  for (const name of names) a.schedule(name, '0 * * * *', () => {});
+  for (const name of names) a.schedule(name, '0 * * * *', { timeZone: 'UTC' }, () => {});
   await cluster.advance('3s');
   await jumpTo('01T06:10');
   expect(ranges.sort()).toEqual(names.map((name) => `${name} 01T04:00 01T05:00 gap`).sort());

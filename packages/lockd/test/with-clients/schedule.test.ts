@@ -17,7 +17,7 @@ describe('ticks', () => {
     expect((await a.inspect('job')).completions?.[1]?.key).toBe('2027-03-01T03:01:00.000Z');
   });
 
-  test('schedule() uses UTC by default, whatever the machine’s time zone', async () => {
+  test('schedule() follows `timeZone`, whatever the machine’s time zone', async () => {
     vi.stubEnv('TZ', 'Asia/Tokyo');
     const { a, schedule } = await setUp();
     expect(schedule(a, DAILY).next).toEqual(new Date('2027-03-01T03:00Z'));
@@ -369,7 +369,7 @@ describe('the handle of a schedule', () => {
     expect(await states()).toEqual(['01T03:00 finished']);
   });
 
-  test('a second schedule() with the same name on one client replaces the first, without overlapping its run', async () => {
+  test('a schedule that follows stop() at once does not overlap the run of the stopped one', async () => {
     const { cluster, a, starts, schedule, jumpTo } = await setUp();
     const first = schedule(a, DAILY, () => cluster.sleep('3s'));
     await cluster.advance('3s');

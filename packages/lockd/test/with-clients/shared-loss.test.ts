@@ -24,7 +24,7 @@ const OUTER = {
   shared: (name, options, body) => client.withLock(name, { ...options, ...SHARED }, body),
   withAll: (name, options, body) => client.withAll([`${name} too`, name], options, body),
   once: (name, options, body) => client.once(name, { ...options, key: 'outer' }, body),
-  tick: (name, options, body) => client.schedule(name, '@yearly', options, body).runNow(),
+  tick: (name, options, body) => client.schedule(name, '@yearly', { timeZone: 'UTC', ...options }, body).runNow(),
 } satisfies Record<
   string,
   (name: string, options: Pick<AcquireLockOptions, 'maxHold'>, body: Body) => Promise<unknown>

@@ -33,7 +33,7 @@ test.each<[string, Start, string]>([
   ['a function that has lost its lock', (client) => client.withLock('a', { maxHold: '1s' }, never), 'Stop the work'],
   ['once', (client) => client.once('a', KEY, never), 'Stop the work'],
   ['cronJob', (client) => client.cronJob('a', KEY, never), 'use `schedule`'],
-  ['a tick', (client) => client.schedule('a', DAILY, never), 'before each item'],
+  ['a tick', (client) => client.schedule('a', DAILY, { timeZone: 'UTC' }, never), 'before each item'],
   ['a leader', (client) => client.election('a').run(never), 'Stop the work'],
   ['a Web Lock', (client) => client.locks.request('a', never), 'Stop the work'],
   ['acquire', (client) => client.acquire('a'), 'Release a lock from `acquire`'],
@@ -70,7 +70,10 @@ test.each<[string, Start]>([
     (client) => client.cronJob('a', KEY, (lock) => obey(lock).then(() => JSON.parse(''))),
   ],
   ['follows the signal of an inner lock', (client) => client.cronJob('a', KEY, () => client.withLock('b', obey))],
-  ['awaits a runNow', (client) => client.cronJob('a', KEY, () => client.schedule('b', '@yearly', obey).runNow())],
+  [
+    'awaits a runNow',
+    (client) => client.cronJob('a', KEY, () => client.schedule('b', '@yearly', { timeZone: 'UTC' }, obey).runNow()),
+  ],
 ])('close() reports a cronJob that %s, also beside `onReleaseError`', async (_, start) => {
   expect(await warningsOf(start, { connect: { onReleaseError: ignore } })).toEqual(
     like(/^LOCKD_WORK_UNFINISHED close\(\) has interrupted `cronJob` "a" \(k\).*use `schedule`/),
@@ -101,7 +104,7 @@ test.each([
 test.each<[string, Start, RegExp]>([
   [
     'a tick that stops at its signal',
-    (client) => client.schedule('a', DAILY, obey),
+    (client) => client.schedule('a', DAILY, { timeZone: 'UTC' }, obey),
     /"a" has stopped(?!.*Stop the work).*crashed/,
   ],
   [
@@ -116,7 +119,7 @@ test.each<[string, Start, RegExp]>([
 });
 
 test.each<[string, Start, Settings?]>([
-  ['a tick that stops at its signal', (client) => client.schedule('a', DAILY, obey)],
+  ['a tick that stops at its signal', (client) => client.schedule('a', DAILY, { timeZone: 'UTC' }, obey)],
   ['a once that stops at its signal', (client) => client.once('a', KEY, obey)],
   [
     'a cronJob that fits the drain',
@@ -130,7 +133,7 @@ test.each<[string, Start, Settings?]>([
   [
     'a cronJob that has failed with LOCKD_CLOSED before it',
     async (client) => {
-      const stopped = client.schedule('b', '@yearly', ignore);
+      const stopped = client.schedule('b', '@yearly', { timeZone: 'UTC' }, ignore);
       await stopped.stop();
       await client.cronJob('a', KEY, () => stopped.runNow());
     },

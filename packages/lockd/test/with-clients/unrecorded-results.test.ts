@@ -8,8 +8,8 @@ const ignore = (): void => {};
 describe.each<[string, Start]>([
   ['once', (client, work) => client.once('job', { key: 'k' }, work).catch(ignore)],
   ['cronJob', (client, work) => client.cronJob('job', { key: '2027-03-01' }, work).catch(ignore)],
-  ['a tick', (client, work) => client.schedule('job', DAILY, work)],
-  ['runNow', (client, work) => client.schedule('job', '@monthly', work).runNow().catch(ignore)],
+  ['a tick', (client, work) => client.schedule('job', DAILY, { timeZone: 'UTC' }, work)],
+  ['runNow', (client, work) => client.schedule('job', '@monthly', { timeZone: 'UTC' }, work).runNow().catch(ignore)],
 ])('close() during %s', (_, start) => {
   /** Starts a job that has 3 to 5 seconds left. */
   async function running(sessionTtl: '2s' | '60s') {

@@ -2,7 +2,7 @@
  * The steps of which randomly generated SDK test programs consist. To cover a new SDK call, add an entry here and list
  * it in `surface.ts`. A call that takes a lock must go through `underLock`, which reports it to the checks.
  */
-import { type HeldLock, LockdError, LockLost } from '@lockd/client';
+import { type HeldLock, LockdError, LockLost, type ScheduledJob } from '@lockd/client';
 import { StaleToken } from '@lockd/client/fencing';
 import { DEPOSIT_PATHS } from '../../world/fenced-account.ts';
 import { Violation } from '../../world/violation.ts';
@@ -10,6 +10,7 @@ import { CHANGE_LIMIT_ARGS, changeLimit } from './change-limit.ts';
 import * as OPTIONS from './options.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
+import { replaceSchedule } from './replace-schedule.ts';
 import { asJob, asScheduleChange, asTick, underLock } from './requests.ts';
 import { EACH_ARGS, runEach } from './run-each.ts';
 import {
@@ -258,12 +259,14 @@ const LOCKS = {
         }
       };
       stage.witness.scheduling?.(clusterName(actor, step.name), runsNow);
-      const job = actor.client.schedule(
-        step.name,
-        options?.timeZone === undefined ? '@every 1s' : '* * * * * *',
-        { ...options, onError },
-        asTick(scope, step, options?.maxHold),
-      );
+      const start = (): ScheduledJob =>
+        actor.client.schedule(
+          step.name,
+          options?.timeZone === undefined ? '@every 1s' : '* * * * * *',
+          { ...options, onError },
+          asTick(scope, step, options?.maxHold),
+        );
+      const job = replaceSchedule(scope, step.name, start);
       await stage.sleep(forMs / 2);
       // The call also rejects if `stop()` comes first.
       if (runsNow)

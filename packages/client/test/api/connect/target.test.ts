@@ -73,11 +73,13 @@ describe('the target of `connect`', () => {
     expect(() => targetOf({ endpoints: 'a', credentials: 1234 as never })).toThrow(/`credentials` must be a string/);
   });
 
-  test('connect() fails if no endpoint is valid, and warns if only some are invalid', () => {
+  test('connect() fails for an invalid endpoint, unless it has a valid one and `strict: false`', () => {
     const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    expect(() => targetOf({ endpoints: ['a;b'] })).toThrow(/`endpoints`: "a;b": a host name cannot contain ";"/);
-    expect(() => targetOf({ endpoints: ['a', 'a;b'], strict: true })).toThrow(/cannot contain ";"/);
-    expect(targetOf({ endpoints: ['a', 'a;b'] }).endpoints).toHaveLength(2);
+    expect(() => targetOf({ endpoints: ['a;b'], strict: false })).toThrow(
+      /`endpoints`: "a;b": a host name cannot contain ";"/,
+    );
+    expect(() => targetOf({ endpoints: ['a', 'a;b'] })).toThrow(/cannot contain ";"/);
+    expect(targetOf({ endpoints: ['a', 'a;b'], strict: false }).endpoints).toHaveLength(2);
     expect(warnings.mock.calls).toMatchObject([[expect.stringMatching(/a;b.*ignored/), {}]]);
     warnings.mockRestore();
   });

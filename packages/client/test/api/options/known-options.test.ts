@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, type MockInstance, test, vi } from 'vitest';
 import { checkOptions } from '../../../src/api/options/known-options.ts';
-import { connected, connecting, outcome } from '../../support/setup.ts';
+import { webSocketTransport } from '../../../src/index.ts';
+import { connected, connecting, outcome, soon } from '../../support/setup.ts';
 
 let warnings: MockInstance<typeof process.emitWarning>;
 beforeEach(() => {
@@ -49,8 +50,8 @@ describe('an unknown option', () => {
     );
   });
 
-  test('acquire() with an unknown option succeeds, and warns only once', async () => {
-    const { world, client } = await connected();
+  test('with `strict: false`, acquire() succeeds, and warns only once', async () => {
+    const { world, client } = await connected({ strict: false });
     for (const name of ['a', 'b']) {
       const acquiring = outcome(client.acquire(name, { leaseMs: 1000 } as never));
       await world.settle();
@@ -59,16 +60,73 @@ describe('an unknown option', () => {
     expect(said()).toEqual(['`acquire` has no option `leaseMs`: did you mean `lease`? It is ignored']);
   });
 
-  test('a client with `strict: true` rejects unknown options, and tryLock() always does', async () => {
-    const { world, cluster, client } = await connected({ strict: true });
-    const ttl = { ttl: 1000 } as never;
-    for (const call of [client.acquire('a', ttl), client.withLock('a', ttl, () => 1), client.inspect('a', ttl)])
-      await expect(call).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
-    expect(() => client.semaphore('s', { limit: 1, size: 2 } as never)).toThrow(/`size`/);
-    await expect(connecting(world, cluster, { strict: true, token: 'x' } as never)).rejects.toThrow(/`credentials`/);
-    const easy = await connecting(world, cluster);
-    await expect(easy.tryLock('a', ttl)).rejects.toThrow(/`lease`/);
-    expect(said()).toEqual([]);
+  test.each([undefined, true])('with `strict: %s`, is refused by every call', async (strict) => {
+    const { world, cluster, client } = await connected({ strict });
+    const lock = await soon(world, client.acquire('held', { lease: '1m' }));
+    const [semaphore, latch] = [client.semaphore('s', { limit: 1 }), client.latch('l', { count: 1 })];
+    const election = client.election('e');
+    const fn = vi.fn<() => void>();
+    const key = 'k'.repeat(32);
+    const zebra = (options?: object): never => ({ ...options, zebra: 1 }) as never;
+    const calls = [
+      () => connecting(world, cluster, zebra({ strict })),
+      () => webSocketTransport(zebra()),
+      () => client.acquire('a', zebra()),
+      () => client.tryAcquire('a', zebra()),
+      () => client.tryLock('a', zebra()),
+      () => client.acquireAll(['a'], zebra()),
+      () => client.withLock('a', zebra(), fn),
+      () => client.withAll(['a'], zebra(), fn),
+      () => client.once('a', zebra({ key }), fn),
+      () => client.cronJob('a', zebra({ key }), fn),
+      () => client.schedule('a', '@every 1s', zebra(), fn),
+      () => client.pauseSchedule('a', zebra({ for: '1h' })),
+      () => client.resumeSchedule('a', zebra()),
+      () => client.forgetSchedule('a', zebra()),
+      () => client.listSchedules('', zebra()),
+      () => client.resetCompletion('a', key, zebra()),
+      () => client.revokePermit('s', { session: 1, handle: 1 }, zebra()),
+      () => client.unreserve('a', zebra()),
+      () => client.inspect('a', zebra()),
+      () => client.list('', zebra()),
+      () => client.watch('a', zebra()),
+      () => client.status(zebra()),
+      () => client.semaphore('s', zebra({ limit: 1 })),
+      () => client.latch('l', zebra({ count: 1 })),
+      () => client.keyed.acquire('a', zebra({ lease: '1m' })),
+      () => client.keyed.extend('a', key, '1m', zebra()),
+      () => client.keyed.release('a', key, zebra()),
+      () => lock.extend('1m', zebra()),
+      () => lock.upgrade(zebra()),
+      () => lock.downgrade(zebra()),
+      () => semaphore.acquire(zebra()),
+      () => semaphore.tryAcquire(zebra()),
+      () => semaphore.withPermit(zebra(), fn),
+      () => semaphore.setLimit(2, zebra()),
+      () => latch.countDown(key, zebra()),
+      () => latch.wait(zebra()),
+      () => latch.reset(zebra()),
+      () => election.run(zebra(), fn),
+      () => election.leader(zebra()),
+      () => election.observe(zebra()),
+    ];
+    for (const call of calls)
+      await expect(async () => await call()).rejects.toMatchObject({
+        code: 'LOCKD_INVALID',
+        message: expect.stringContaining('has no option `zebra`'),
+      });
+    expect([said(), fn.mock.calls, cluster.holder('a')]).toEqual([[], [], undefined]);
+  });
+
+  test('of release() or close() causes a warning, and the lock is freed', async () => {
+    const { world, cluster, client } = await connected();
+    const lock = await soon(world, client.acquire('a'));
+    await soon(world, lock.release({ rows: [] } as never));
+    expect(cluster.holder('a')).toBeUndefined();
+    await soon(world, client.acquire('b'));
+    await soon(world, client.close({ force: true, signal: 'SIGTERM' } as never));
+    expect(cluster.holder('b')).toBeUndefined();
+    expect(said()).toEqual([expect.stringMatching(/no option `rows`/), expect.stringMatching(/no option `signal`/)]);
   });
 
   test('close() does not treat a signal name or an event object that it receives as a callback as unknown options', () => {
@@ -86,13 +144,12 @@ test('the error for a boolean option with a value of another type names the opti
   checkOptions('acquire', { steal: true, background: undefined }, true);
 });
 
-test('client.on() warns about an unknown event name', async () => {
+test('client.on() refuses an unknown event, and a listener that is no function', async () => {
   const { client } = await connected();
-  client.on('lost', () => {});
-  client.on('error' as never, () => {});
-  expect(said()).toEqual([
+  expect(() => client.on('error' as never, () => {})).toThrow(
     'there is no event "error": the events are connected, disconnected, suspect, recovered, lost, opened',
-  ]);
+  );
+  expect(() => client.on('opened', undefined as never)).toThrow('on("opened", listener) needs a function to call');
 });
 
 test('acquire() warns that `timeout` does not limit the wait for a busy lock if `wait` is not set', async () => {
@@ -118,29 +175,24 @@ describe('calls in the style of other libraries', () => {
     for (const [call, message] of calls) await expect(async () => await call()).rejects.toThrow(message);
   });
 
-  test('election.run warns that it ignores `wait`', async () => {
-    const { world, client } = await connected();
-    const running = outcome(client.election('a').run((term) => term.release().then(() => 1), { wait: 1000 } as never));
-    await world.settle();
-    expect(running.value).toBe(1);
-    expect(said()).toEqual([expect.stringMatching(/`election.run` ignores `wait`: pass a `signal`/)]);
+  test('election.run refuses `wait`, and suggests a signal', async () => {
+    const { client } = await connected();
+    await expect(client.election('a').run(() => {}, { wait: 1000 } as never)).rejects.toThrow(
+      '`election.run` has no option `wait`: pass a `signal`',
+    );
   });
 });
 
-test('a client event listener that throws, or is not a function, causes a process warning', async () => {
+test('a client event listener that throws causes a process warning', async () => {
   const { world, cluster, client } = await connected();
   client.on('disconnected', () => {
     throw new TypeError('logger.wran is not a function');
   });
-  client.on('opened', undefined as never);
-  expect(said()).toEqual(['on("opened", listener) needs a function to call']);
   for (let round = 0; round < 2; round++) {
     cluster.breakConnections();
     await world.settle();
   }
-  expect(said().slice(1)).toEqual([
-    expect.stringMatching(/event listener threw.*logger\.wran is not a function\n +at /),
-  ]);
+  expect(said()).toEqual([expect.stringMatching(/event listener threw.*logger\.wran is not a function\n +at /)]);
 });
 
 test.each(['true', 'yes', '', 0, '0s', Number.NaN, {}])('`steal: %o` is refused, not ignored', async (steal) => {

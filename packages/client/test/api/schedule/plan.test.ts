@@ -258,12 +258,16 @@ test.each<[ScheduleNote, string]>([
 });
 
 test.each([
+  [['0 15 10 ? * 6L', '0 9 ? * 2-6', '0 9 ? * MON,3', '* 4 ? * 2'], /numeric weekday.*such as MON/],
+  [['* /5 * * * *', '0 *\t/2 * * *', '0 9-17 /2 * * *'], /space before a step.*as in \*\/5/],
+  [['* 4 * * *', '*\t*/2 * * *', '* 0/15 * * *', '* 4 1-7 * +MON'], /60 times in each matching hour.* with \*\/1/],
+  [['* */5 * * * *', '* 0 9 * * MON'], /60 times in each matching minute.* with 0 to run once/],
+])('the misleading patterns %j are refused with their right spelling', (patterns, message) => {
+  for (const pattern of patterns) expect(() => tickTimesOf(pattern, 'UTC', NOW)).toThrow(message);
+});
+
+test.each([
   [['0 9 1-7 * 1', '0 9 */1 * MON', '0 0 9 1 * MON'], 'restricts both'],
-  [['0 15 10 ? * 6L', '0 9 ? * 2-6', '0 9 ? * MON,3'], 'has ? with a n'],
-  [['* /5 * * * *', '0 *\t/2 * * *', '0 9-17 /2 * * *'], 'has a space be'],
-  [['* 4 * * *', '*\t*/2 * * *', '* 0/15 * * *', '* */5 * * * *', '* 0 9 * * MON', '* 4 1-7 * +MON'], 'begins with *,'],
-  [['* 4 1 * MON'], 'restricts both'],
-  [['* 4 ? * 2'], 'has ? with a n'],
   [['* * * * *', '* * 4 * * *', '* 9-17 * * *', '* 22,23 * * *', '* 9-17/2 * * *', '* */6,1 * * *'], undefined],
   [['0 4 * * *', '*/1 4 * * *', '0-59 4 * * *', '0 * 4 * * *'], undefined],
   [['@every 5 m', ' */5 * * * *', '@weekly', '0 9 * * 1', '0 9 1 * ?', '0 9 ? * MON#2', '0 9 1-7 * +MON'], undefined],
@@ -275,8 +279,11 @@ test.each(['03-27T12:00', '10-30T12:00'])(
   '*/1 has the ticks of a first field *, also at the clock change after %s',
   (from) => {
     const ticksOfFirst = (field: string): string[] => ticksAfter(from, 130, `${field} 2 * * *`, 'Europe/Berlin');
-    expect(ticksOfFirst('*/1')).toEqual(ticksOfFirst('*'));
-    expect(ticksOfFirst('0-59')).not.toEqual(ticksOfFirst('*'));
+    const ofStar = new Cron('* 2 * * *', { timezone: 'Europe/Berlin', fixedTimeRule: 'no-wildcard' })
+      .nextRuns(130, new Date(at(from)))
+      .map((date) => date.toISOString().slice(5, 16));
+    expect(ticksOfFirst('*/1')).toEqual(ofStar);
+    expect(ticksOfFirst('0-59')).not.toEqual(ofStar);
   },
 );
 
@@ -323,7 +330,7 @@ describe('the arguments of schedule()', () => {
   test.each([
     [[DAILY, fn], /needs a name and then a cron pattern/],
     [['job', new Date(0), fn], /needs a name and then a cron pattern/],
-    [['', DAILY, fn], /must not be empty/],
+    [['', '@every 1h', fn], /must not be empty/],
     [['job', DAILY], /needs one function as its last argument/],
     [['job', DAILY, fn, { timeZone: 'UTC' }], /after the options/],
     [['job', DAILY, fn, fn], /after the options/],
@@ -340,7 +347,7 @@ describe('the arguments of schedule()', () => {
     'schedule() throws for the invalid arguments %j, and leaves the earlier schedule running',
     async (args, message) => {
       const { client } = await connected();
-      const job = client.schedule('job', DAILY, fn);
+      const job = client.schedule('job', DAILY, { timeZone: 'UTC' }, fn);
       expect(() => Reflect.apply(client.schedule.bind(client), client, args)).toThrow(
         expect.objectContaining({ code: 'LOCKD_INVALID', message: expect.stringMatching(message) }),
       );

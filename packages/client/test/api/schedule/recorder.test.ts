@@ -33,7 +33,7 @@ async function setUp(options?: Partial<ConnectOptions>) {
   return {
     ...{ world, cluster, client, startMs, starts, errors, info },
     schedule: (pattern: string, body: (tick: Tick) => unknown = () => {}, more?: ScheduleOptions) =>
-      client.schedule('job', pattern, { onError: (error) => errors.push(error), ...more }, (tick) => {
+      client.schedule('job', pattern, { timeZone: 'UTC', onError: (error) => errors.push(error), ...more }, (tick) => {
         starts.push(tick.scheduledAt.getTime() - startMs);
         return body(tick);
       }),

@@ -1,5 +1,5 @@
 /** Times as operators type and read them, in the time zone of this process. */
-import { durationMs, type Period, warnOfMonths } from '@lockd/client/protocol';
+import { durationMs, type Period } from '@lockd/client/protocol';
 import { isoTime, wallMsOf, zoneOffsetMs } from '../../support/clock.ts';
 
 const DAY_MS = 86_400_000;
@@ -17,7 +17,6 @@ export function periodOf(text: string, wallMs: number): Period | undefined {
     return { since: Number(seconds + (millis ?? '000')), until: Number(seconds + (millis ?? '999')) };
   const ago = /^(\d.*[a-z])\s+ago$/i.exec(text.trim())?.[1];
   if (ago !== undefined) {
-    warnOfMonths(ago, 'a time with "ago"');
     const ms = durationMs(ago, 1000);
     return ms === undefined ? undefined : { since: Math.max(0, wallMs - ms), until: Math.max(0, wallMs - ms) };
   }

@@ -1,14 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { meantName } from '@lockd/client/internal';
-import {
-  DURATION_UNITS,
-  durationMs,
-  fileFailure,
-  parseSettings,
-  settingIn,
-  variableName,
-  warnOfMonths,
-} from '@lockd/client/protocol';
+import { durationHint, durationMs, fileFailure, parseSettings, settingIn, variableName } from '@lockd/client/protocol';
 import type { TokenSettings } from '../../config/config.ts';
 import { type Flag, type FlagReader, SOURCES, type Source } from '../../config/flag.ts';
 import { DEFAULTS, NODE_SETTINGS } from '../../config/settings.ts';
@@ -143,10 +135,9 @@ export class Settings implements FlagReader {
   duration(name: string, unit: 'seconds' | 'milliseconds' = 'seconds'): number | undefined {
     const text = this.text(name);
     if (text === undefined) return undefined;
-    warnOfMonths(text, `--${name}`);
     const ms = durationMs(text, unit === 'seconds' ? 1000 : 1);
     if (ms === undefined)
-      throw usage(`--${name} ${text}: expected ${unit}, or a duration with units (${DURATION_UNITS})`);
+      throw usage(`--${name} ${text}: expected ${unit}, or a duration with units (${durationHint(text)})`);
     return ms;
   }
 

@@ -22,11 +22,11 @@ export function warnOfDuplicateSchedule(
   const { byName } = known;
   const name = prefix + job.name;
   const earlier = byName.get(name);
-  // An earlier schedule of the same client has just been replaced, so it has no next tick.
+  // A stopped schedule has no next tick.
   if (earlier?.job.next !== undefined)
     warnOnce(
       'LOCKD_SCHEDULE_DUPLICATE',
-      `the schedule ${JSON.stringify(name)} runs on two clients of this process, so after a hot reload some ticks run the old code: keep one client in \`globalThis\`, or close the earlier one`,
+      `the schedule ${JSON.stringify(name)} runs on two clients of this process, so after a hot reload some ticks run the old code: keep the client in \`globalThis\`, and close it when the module is loaded again`,
     );
   byName.set(name, { job });
   if (byName.size > known.pruneSize) {

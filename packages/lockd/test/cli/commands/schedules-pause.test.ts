@@ -20,7 +20,7 @@ async function start() {
   const client = await connect({ endpoints: [clientUrl], credentials: 'root' });
   onTestFinished(() => client.close());
   await until('level 3', async () => (await client.status()).level === 3);
-  client.schedule('app/job', '@yearly', () => {});
+  client.schedule('app/job', '@yearly', { timeZone: 'UTC' }, () => {});
   await until('the schedule', async () => (await client.listSchedules()).length === 1);
   const isPaused = async (): Promise<boolean> => (await client.listSchedules())[0]?.pausedUntil !== undefined;
   return { client, isPaused, as: (right: string) => ['--endpoints', clientUrl, '--credentials', tokenOf(right)] };

@@ -78,7 +78,7 @@ test('lockd schedules and why show the counts of `each` during and after a run, 
   const step = 'send \u001b[2J';
   let finish = (): void => {};
   const finished = new Promise<void>((resolve) => (finish = resolve));
-  const job = client.schedule('batch', '@yearly', ({ each }) =>
+  const job = client.schedule('batch', '@yearly', { timeZone: 'UTC' }, ({ each }) =>
     each(step, [1, 2, 3], { id: String }, (item) => item === 3 && finished),
   );
   const run = job.runNow();

@@ -36,7 +36,7 @@ test('lockd why suggests the prefixed names of an unused name, as far as the cre
       stderr: expect.stringContaining(`Did you mean billing/${name}?`),
     });
 
-  client.schedule('billing/invoices', '0 3 1 1 *', () => {});
+  client.schedule('billing/invoices', '0 3 1 1 *', { timeZone: 'UTC' }, () => {});
   await expect.poll(async () => (await why('invoices')).stdout).toContain('mean billing/invoices?');
 
   await client.acquire('report');

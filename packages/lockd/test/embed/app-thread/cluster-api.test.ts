@@ -80,9 +80,16 @@ test('leave() takes a timeout or a signal name, and does not leave with invalid 
   const { cluster, leave } = start();
   for (const options of [undefined, 'SIGTERM', {}, { handover: '3s' }, { handover: 0 }])
     await cluster.leave(options as never);
-  for (const options of ['3s', 3, { timeout: 1 }, { handover: -1 }, { handover: '49h' }])
+  for (const options of ['3s', 3, { handover: -1 }, { handover: '49h' }])
     await expect(cluster.leave(options as never)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
   expect(leave.mock.calls.flat()).toEqual([10_000, 10_000, 10_000, 3000, 0]);
+});
+
+test('leave() with an unknown option warns, and leaves', async () => {
+  const { cluster, leave } = start();
+  const warnings = processWarnings();
+  await cluster.leave({ signal: 'SIGTERM', handover: '3s' } as never);
+  expect([leave.mock.calls, warnings]).toEqual([[[3000]], [expect.stringContaining('no option `signal`')]]);
 });
 
 test('init() passes its options on, and creates nothing with invalid ones', async () => {

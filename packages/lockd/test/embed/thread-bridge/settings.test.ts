@@ -66,18 +66,20 @@ test('an --initial-cluster list with two million spaces is parsed without hangin
   expect([...parseInitialCluster(`n1 = a:1${spaces}n2${spaces}=b:1`).keys()]).toEqual(['n1', 'n2']);
 });
 
-test('createNode() warns about unknown options, and suggests the correct name', async () => {
-  const wrong = { electionTimeout: 500, onFatal: 1, zebra: true, _: [], dataDir: '' };
-  await expect(createNode({ ...CONFIGURATION, ...wrong }, { thread: 'main' as 'own' })).rejects.toThrow(
-    '`dataDir` is empty',
-  );
-  expect(warnings.mock.calls.map(([message]) => message)).toEqual([
-    "`thread` must be 'own' or 'caller': using 'own'",
-    '`createNode` has no setting `electionTimeout`: did you mean `electionTimeoutMs`?',
-    '`createNode` has no setting `onFatal`: pass it in the second argument',
-    '`createNode` has no setting `zebra`',
-    '`createNode` has no setting `_`',
-  ]);
+test.each([
+  [{ electionTimeout: 500 }, {}, 'no setting `electionTimeout`: did you mean `electionTimeoutMs`?'],
+  [{ secert: 'x' }, {}, 'no setting `secert`: did you mean `secret`?'],
+  [{ onFatal: 1 }, {}, 'no setting `onFatal`: pass it in the second argument'],
+  [{ _: [] }, {}, 'no setting `_`: it takes name, '],
+  [{}, { secret: 'x' }, 'no option `secret`: pass it in the first argument'],
+  [{}, { onfatal: 1 }, 'no option `onfatal`: did you mean `onFatal`?'],
+  [{}, { thread: 'main' }, "`thread` must be 'own' or 'caller'"],
+  [{ zebra: undefined, dataDir: '' }, {}, '`dataDir` is empty'],
+])('createNode() refuses the settings %j with the options %j', async (settings, options, message) => {
+  await expect(createNode({ ...CONFIGURATION, ...settings }, options as never)).rejects.toMatchObject({
+    code: 'configuration',
+    message: expect.stringContaining(message),
+  });
 });
 
 test('createNode() warns about a new dataDir that starts with an unexpanded ~', async () => {

@@ -99,7 +99,7 @@ async function runTick({ locks, log, tickAtMs }: Instance, body: (tick: Tick) =>
     log(`onError ${String(error)}`);
     ended.open();
   };
-  const job = locks.schedule('pay', pattern, { onError }, async (tick) => {
+  const job = locks.schedule('pay', pattern, { timeZone: 'UTC', onError }, async (tick) => {
     log(JSON.stringify({ value: await body(tick) }));
     ended.open();
   });
@@ -192,7 +192,7 @@ const PROGRAMS: Record<string, (mine: LockClient, theirs: LockClient) => Promise
   },
   async 'a failed item'(mine) {
     const declined = new Set([2]);
-    const job = mine.schedule('pay', YEARLY, ({ each }) =>
+    const job = mine.schedule('pay', YEARLY, { timeZone: 'UTC' }, ({ each }) =>
       each('bill', [1, 2, 3], { id: String }, (id) => {
         if (declined.delete(id)) throw new RangeError('declined');
       }),

@@ -150,7 +150,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     const client = await embed();
     await client.cluster.leave({ handover: '1h' });
     expect(await client.tryAcquire('name')).toMatchObject({ ok: true });
-    for (const invalid of ['5s', 5000, { timeout: '5s' }, { handover: 'soon' }])
+    for (const invalid of ['5s', 5000, { handover: 'soon' }])
       await expect(client.cluster.leave(invalid as never)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
     await client.close();
     await client.cluster.leave('SIGTERM' as never);
@@ -378,10 +378,11 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
 
 test('one prefixed name that is scheduled on two clients of a process causes one warning', async () => {
   const [first, second, prefixed] = [await embed(), await embed(), await embed({ prefix: 'a:' })];
-  const schedule = (client: EmbeddedClient, name: string) => client.schedule(name, '@yearly', () => {});
+  const schedule = (client: EmbeddedClient, name: string) =>
+    client.schedule(name, '@yearly', { timeZone: 'UTC' }, () => {});
   const duplicates = (): string[] => warnings.filter((warning) => warning.includes('two clients'));
   await schedule(second, 'a:job').stop();
-  for (const client of [first, first, prefixed]) schedule(client, 'a:job');
+  for (const client of [first, prefixed]) schedule(client, 'a:job');
   expect(duplicates()).toEqual([]);
   schedule(prefixed, 'job');
   expect(duplicates()).toEqual([expect.stringContaining('"a:job"')]);
