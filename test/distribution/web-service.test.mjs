@@ -157,7 +157,7 @@ async function checkTelemetry(instances) {
   const spanWith = (key, value) => eventually(value, async () => (await spans()).find((span) => span[key] === value));
   const traceOf = async ({ traceId }) => (await spans()).filter((span) => span.traceId === traceId);
   const namesIn = async (span) => (await traceOf(span)).map(({ name }) => name.replace(/ postgres$/, ''));
-  const queries = (...own) => ['BEGIN', 'WITH', ...own, 'COMMIT'].map((word) => `pg.query:${word}`);
+  const queries = (...own) => ['BEGIN', ...own, 'COMMIT'].map((word) => `pg.query:${word}`);
 
   const tick = await spanWith('lockd.outcome', 'succeeded');
   expect(tick).toMatchObject({ name: 'lockd run report', 'lockd.name': 'report', isRoot: true });

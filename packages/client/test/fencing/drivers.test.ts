@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { FenceConflict, isRetryable, type SqlDialect, StaleToken, sqlFence } from '@lockd/client/fencing';
 import { describe, expect, test } from 'vitest';
-import { recordWarnings } from './warnings.ts';
 
 const lock = { name: 'seat:12', token: 7 };
 const failing = (error: unknown) => (): never => {
@@ -31,12 +30,10 @@ describe('the guard accepts the result format of each driver', () => {
   );
 });
 
-test('fence.guard() warns instead of rejecting if its transaction ends before it has finished', async () => {
-  const warnings = recordWarnings();
+test('fence.guard() rejects if it cannot check its transaction', async () => {
+  const lost = new Error('connection lost');
   const results = [[{ token: '7', txid: '1' }]];
-  const query = async () => results.shift() ?? failing(new Error('transaction is complete'))();
-  await sqlFence('postgresql', { table: 'ended' }).guard(lock, query);
-  expect(warnings).toEqual([expect.stringContaining('transaction is complete')]);
+  await expect(sqlFence('postgresql').guard(lock, async () => results.shift() ?? failing(lost)())).rejects.toBe(lost);
 });
 
 describe('retryable database errors', () => {

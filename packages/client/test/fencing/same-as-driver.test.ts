@@ -21,7 +21,60 @@ const TEXTS = {
   undo: () => 'ROLLBACK TO SAVEPOINT own',
 };
 
+class Amount {
+  #value = 0;
+
+  get value(): number {
+    return this.#value;
+  }
+
+  set(value: number): void {
+    this.#value = value;
+  }
+
+  toString(): string {
+    return `${this.#value}.00`;
+  }
+}
+
+/** The objects that a function passes to mysql2's `query` again and again, each time with other contents. */
+class Reused {
+  readonly day = new Date(0);
+  readonly bytes = Buffer.alloc(1);
+  readonly amount = new Amount();
+  readonly rows: unknown[][] = [[]];
+  readonly set = new Set<number>();
+  readonly row = new (class Row {
+    note: unknown;
+  })();
+
+  change(count: number): void {
+    this.day.setTime(count * 86_400_000);
+    this.bytes.fill(65 + (count % 26));
+    this.amount.set(count);
+    this.rows[0]?.splice(0, 1, count);
+    this.set.add(count);
+    this.row.note = count % 2 === 0 ? this.amount : this.day;
+  }
+}
+
+const WRITES = {
+  date: ({ day }: Reused) => ({ sql: 'INSERT INTO notes (note) VALUES (?)', values: [day] }),
+  bytes: ({ bytes }: Reused) => ({ sql: 'INSERT INTO notes (note) VALUES (?)', values: [bytes] }),
+  instance: ({ amount }: Reused) => ({ sql: 'INSERT INTO notes (note) VALUES (?)', values: [amount] }),
+  rows: ({ rows }: Reused) => ({ sql: 'INSERT INTO notes (note) VALUES ?', values: [rows] }),
+  set: ({ set }: Reused) => ({ sql: 'INSERT INTO notes (note) VALUES (concat(?))', values: [set] }),
+  row: ({ row }: Reused) => ({ sql: 'INSERT INTO notes SET ?', values: row as never }),
+  named: ({ amount }: Reused) => ({
+    sql: 'INSERT INTO notes SET note = :value',
+    values: amount as never,
+    namedPlaceholders: true,
+  }),
+};
+
 const statements = fc.record({
+  /** In MySQL, this replaces the statement. Its values change right after the call. */
+  write: fc.option(fc.constantFrom(...(Object.keys(WRITES) as (keyof typeof WRITES)[])), { freq: 2, nil: undefined }),
   kind: fc.constantFrom(...(Object.keys(TEXTS) as (keyof typeof TEXTS)[]), 'deadlock'),
   id: fc.nat(3),
   one: fc.constantFrom('1', 'CASE\n  WHEN true THEN 1\nEND'),
@@ -59,16 +112,17 @@ function sendToPg(db: pg.PoolClient, text: string, form: Partial<Statement>): Pr
   return sent.then((result) => [result].flat().map(({ command, rowCount, rows }) => ({ command, rowCount, rows })));
 }
 
-function sendToMysql(db: mysql.PoolConnection, text: string, form: Partial<Statement>): Promise<unknown> {
+function sendToMysql(db: mysql.PoolConnection, query: mysql.QueryOptions, form: Partial<Statement>): Promise<unknown> {
+  // The driver's `execute` reads its values late.
+  const isPrepared = form.isPrepared && query.values === undefined;
   const sent = form.hasCallback
     ? new Promise((resolve, reject) =>
-        (db.connection as unknown as withCallbacks.Connection).query(text, (error, result) =>
+        (db.connection as unknown as withCallbacks.Connection).query(query, (error, result) =>
           error ? reject(error) : resolve(result),
         ),
       )
-    : (form.isPrepared ? db.execute(text) : db.query(text)).then(([result]) => result);
-  // The status includes `autocommit`, which the plain transaction turns off.
-  return sent.then((result) => JSON.stringify(result, (key, value) => (key === 'serverStatus' ? undefined : value)));
+    : (isPrepared ? db.execute(query) : db.query(query)).then(([result]) => result);
+  return sent.then((result) => JSON.stringify(result));
 }
 
 async function through(layers: number, sent: Promise<unknown>): Promise<unknown> {
@@ -89,6 +143,7 @@ describe.each(SERVERS)('in %s', { tags: 'thorough' }, (name) => {
     [admin, rival] = [await database.connect(), await database.connect()];
     await admin.query(fence.createTable);
     await admin.query('CREATE TABLE sales (id int PRIMARY KEY, count int)');
+    await admin.query('CREATE TABLE notes (note text)');
     await admin.query('CREATE TABLE seats (id int PRIMARY KEY, taken int)');
     await admin.query(`INSERT INTO seats VALUES ${Array.from({ length: 100 }, (_, id) => `(${id}, 0)`).join()}`);
     // The function loses each deadlock: in PostgreSQL it checks first, and in MySQL it has changed fewer rows.
@@ -125,12 +180,13 @@ describe.each(SERVERS)('in %s', { tags: 'thorough' }, (name) => {
     const uniform = isPg
       ? // A pipeline's responses may arrive in one read. The bare driver then has an order only among equal forms.
         program.isPipelined && { hasCallback, layers: 0 }
-      : // Callbacks need `db.connection`, whose statements lockd can neither order nor refuse.
-        { hasCallback: hasCallback && !mayDeadlock };
+      : // Callbacks need `db.connection`, whose statements lockd cannot order.
+        { hasCallback };
     /** MySQL has left the transaction after a deadlock, so the manual permits nothing more. */
     let deadlock: Error | undefined;
     let hasEnded = false;
     const noted: Promise<unknown>[] = [];
+    const reused = new Reused();
 
     function send(db: Connection, text: string, given: Partial<Statement> = {}): Promise<unknown> {
       const form = { ...given, ...uniform } as Partial<Statement>;
@@ -139,7 +195,8 @@ describe.each(SERVERS)('in %s', { tags: 'thorough' }, (name) => {
         (isPg || (deadlock === undefined && !hasEnded)) && trace.push({ position, text, outcome });
       const sent = isPg
         ? sendToPg(db as pg.PoolClient, text, form)
-        : sendToMysql(db as mysql.PoolConnection, text, form);
+        : sendToMysql(db as mysql.PoolConnection, form.write ? WRITES[form.write](reused) : { sql: text }, form);
+      reused.change(position + 1);
       noted.push(
         sent.then(note, (error: DriverError) => {
           note({ code: error.code, message: error.message });
@@ -217,6 +274,7 @@ describe.each(SERVERS)('in %s', { tags: 'thorough' }, (name) => {
 
   async function observe(program: Program, transaction: typeof fenced) {
     await admin.query('DELETE FROM sales');
+    await admin.query('DELETE FROM notes');
     await admin.query('INSERT INTO sales VALUES (0, 0)');
     await admin.query('UPDATE seats SET taken = 0 WHERE id = 0');
     const trace: unknown[] = [];
@@ -227,7 +285,8 @@ describe.each(SERVERS)('in %s', { tags: 'thorough' }, (name) => {
       (error: DriverError) => ({ code: error.code, isRetryable: isRetryable(error) }),
     );
     await Promise.all(started);
-    return { outcome, trace, rows: await rowsOf(admin.query('SELECT * FROM sales ORDER BY id')) };
+    const notes = await rowsOf(admin.query('SELECT note FROM notes ORDER BY note'));
+    return { outcome, trace, notes, rows: await rowsOf(admin.query('SELECT * FROM sales ORDER BY id')) };
   }
 
   test('a permitted function gets from fence.transaction what it gets from the driver', async () => {

@@ -33,6 +33,11 @@ export class Shop {
     await sqlFence(this.database.dialect).guard(lock, session.query);
   }
 
+  /** Runs the guard in a transaction of its own. */
+  store(session: Session, lock: FencedLock): Promise<void> {
+    return this.under(lock, session, this.database.dialect === 'sqlite' ? 'IMMEDIATE' : 'READ COMMITTED', () => {});
+  }
+
   /**
    * Runs `body` in a guarded transaction, and repeats the transaction after retryable errors, as an application would.
    */

@@ -5,6 +5,8 @@ import { describe, expect, test } from 'vitest';
 
 type Dialect = 'postgresql' | 'mysql';
 
+const IN_TRANSACTION_WITH_AUTOCOMMIT = 3;
+
 /** A connection that counts its statements. No statement of the application changes a row. */
 class Connection extends EventEmitter {
   sent = 0;
@@ -18,9 +20,9 @@ class Connection extends EventEmitter {
   async query(query: string | { readonly sql: string }): Promise<unknown> {
     this.sent += 1;
     const rows = [{ token: '7', txid: '1' }];
-    if (this.#dialect === 'postgresql') return { rows };
+    if (this.#dialect === 'postgresql') return (query as string).startsWith('BEGIN;') ? [{}, { rows }, {}] : { rows };
     if (typeof query !== 'string' && query.sql.endsWith('FOR UPDATE')) return [rows, [{}]];
-    return [{ serverStatus: 1, affectedRows: 0, warningStatus: 0, info: '' }, undefined];
+    return [{ serverStatus: IN_TRANSACTION_WITH_AUTOCOMMIT, affectedRows: 0, warningStatus: 0, info: '' }, undefined];
   }
 
   execute(query: string): Promise<unknown> {
@@ -42,10 +44,10 @@ async function statementsOf(dialect: Dialect, lock: FencedLock, fn: (db: Connect
 }
 
 test.each<[Dialect, string, number[]]>([
-  ['postgresql', '', [3, 3, 3]],
-  ['postgresql', 'shop:', [3, 3, 3]],
-  ['mysql', '', [8, 26, 206]],
-  ['mysql', 'shop:', [10, 46, 406]],
+  ['postgresql', '', [2, 2, 2]],
+  ['postgresql', 'shop:', [2, 2, 2]],
+  ['mysql', '', [10, 28, 208]],
+  ['mysql', 'shop:', [10, 28, 208]],
 ])(
   'in %s, with the prefix %j, a transaction adds %j statements for 1, 10 and 100 names',
   async (dialect, prefix, all) => {
@@ -97,7 +99,7 @@ describe('in every form of a call to mysql2', () => {
     String.raw`DO '\'', '\\'; BEGIN`,
     String.raw`DO 'C:\'; BEGIN`,
   ])('the guard repeats once after %j', async (sql) => {
-    expect(await countsAfter(sql)).toEqual(new Set([14]));
+    expect(await countsAfter(sql)).toEqual(new Set([16]));
   });
 
   test.each([
@@ -111,6 +113,6 @@ describe('in every form of a call to mysql2', () => {
     "DELETE FROM notes WHERE `a;begin` IN ('it''s; begin', \"; commit\")",
     '/* ; BEGIN */ DO 1 -- ; BEGIN',
   ])('the guard does not repeat after %j', async (sql) => {
-    expect(await countsAfter(sql)).toEqual(new Set([11]));
+    expect(await countsAfter(sql)).toEqual(new Set([13]));
   });
 });

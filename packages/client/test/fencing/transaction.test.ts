@@ -41,7 +41,7 @@ describe('the checkout from a pool of pg', () => {
     Object.assign(new EventEmitter(), {
       release: ignore,
       query: async (sql: string) =>
-        /^(BEGIN|WITH)/.test(sql) ? { rows: [{ token: '7', txid: '1' }] } : Promise.reject(lost),
+        sql.startsWith('BEGIN') ? [{}, { rows: [{ token: '7', txid: '1' }] }, {}] : Promise.reject(lost),
     });
   const run = (pool: object) => sqlFence('postgresql').transaction(pool as never, lock, ignore);
 
@@ -126,6 +126,72 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     expect(await sales()).toEqual([]);
   });
 
+  const sending =
+    (...statements: string[]) =>
+    async (db: Connection) => {
+      for (const sql of statements) await db.query(sql).catch(ignore);
+    };
+
+  test.each<[string, (db: Connection) => unknown]>([
+    ['a read', sending('SELECT 1')],
+    ['a failed statement', sending(add(1))],
+    ['a savepoint of its own', sending('SAVEPOINT a', add(2))],
+    ['a statement that still runs', (db) => void db.query(add(2)).catch(ignore)],
+    ['a ROLLBACK', sending('ROLLBACK')],
+    ['a new transaction', sending('ROLLBACK AND CHAIN', add(2))],
+    ['a lost connection', sending(isPg ? 'SELECT pg_terminate_backend(pg_backend_pid())' : 'KILL connection_id()')],
+    ['the use of the underlying connection', (db) => (db as mysql.PoolConnection).connection],
+  ])('if the function throws after %s, its token stays stored, and its writes do not', async (after, use) => {
+    const error = new Error('not found');
+    const result = fence.transaction<Connection, unknown>(pool, { name: after, token: 2 }, async (db) => {
+      await db.query(add(1));
+      await use(db);
+      throw error;
+    });
+    await expect(result).rejects.toBe(error);
+    const former = fence.transaction<Connection, unknown>(pool, { name: after, token: 1 }, ignore);
+    await expect(former).rejects.toBeInstanceOf(StaleToken);
+    expect(await sales()).toEqual([]);
+  });
+
+  test('a former holder that waits for the fence row is rejected when the function throws', async () => {
+    const own = { name: 'order', token: 2 };
+    let former: Promise<unknown> | undefined;
+    await other.begin('READ COMMITTED');
+    const result = fence.transaction<Connection, unknown>(pool, own, async (db) => {
+      former = fence.guard({ ...own, token: 1 }, other.query)?.catch((error: unknown) => error);
+      const waiters = isPg
+        ? 'SELECT 1 FROM pg_locks WHERE NOT granted'
+        : "SELECT 1 FROM information_schema.innodb_trx WHERE trx_state = 'LOCK WAIT'";
+      // MySQL refreshes this table only if it has not been read for 100 ms.
+      await expect.poll(() => rowsOf(db.query(waiters)), { interval: 150 }).toHaveLength(1);
+      throw new Error('not found');
+    });
+    await expect(result).rejects.toThrow('not found');
+    const outcome = await former;
+    await other.query('ROLLBACK');
+    expect(outcome).toBeInstanceOf(StaleToken);
+  });
+
+  test('a connection that is cut in place of any response after a throw commits none of the work', async () => {
+    const { relay, own, relayed } = await openRelayed();
+    const error = new Error('declined');
+    for (let position = 0, wasCut = true; wasCut; position++) {
+      let responses = 0;
+      const result = relayed(async (db) => {
+        await db.query(add(1));
+        void relay.cutAt(() => responses++ === position);
+        throw error;
+      });
+      await expect(result).rejects.toBe(error);
+      wasCut = responses > position;
+      void relay.cutAt(() => false);
+      await own.query(add(2));
+      expect(await sales()).toEqual([2]);
+      await other.query('DELETE FROM sales');
+    }
+  });
+
   test('a caught duplicate key commits the rest only if the database has kept it', async () => {
     const result = await run(async (db) => {
       await db.query(add(1));
@@ -200,7 +266,7 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
       const verdict = await relayed((db) => db.query(add(1))).catch(isRetryable);
       expect([verdict, await sales()]).toEqual(wasCommit ? [false, [1]] : [true, []]);
     }
-    expect(position).toBeGreaterThanOrEqual(4);
+    expect(position).toBeGreaterThanOrEqual(3);
   });
 
   test.each<[string, (db: Connection) => unknown, boolean]>([
@@ -331,6 +397,26 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
   });
 
   describe.each(isPg ? ['pg'] : [])('with %s', () => {
+    test.each(['on', 'off'])('a lock name stays text if standard_conforming_strings is %s', async (setting) => {
+      const options = `-c standard_conforming_strings=${setting}`;
+      const own = new pg.Pool({ host: database.place, user: 'postgres', options });
+      onTestFinished(() => own.end());
+      const names = ["o'brien", 'dir\\', "\\'", '\\n', '$1$2', "$&$'", "');--", 'Ä b'].map((each) => setting + each);
+      await fence.transaction(own, { name: setting, names, token: 2 }, ignore);
+      for (const each of names)
+        await expect(fence.guard({ name: each, token: 1 }, other.query)).rejects.toBeInstanceOf(StaleToken);
+    });
+
+    test('a failed pg.Query with a callback does not count as an open cursor', async () => {
+      const warnings = recordWarnings();
+      await fence.transaction(pool as pg.Pool, lock, async (db) => {
+        await db.query('SAVEPOINT a');
+        await new Promise((done) => db.query(new pg.Query('SELECT 1 / 0', done)));
+        await db.query('ROLLBACK TO a');
+      });
+      expect(warnings).toEqual([]);
+    });
+
     test('a caught deadlock is retryable, unless a part of the work is committed', async () => {
       const deadlock = 'DO $$ BEGIN RAISE deadlock_detected; END $$';
       const after = (first: string) =>
@@ -512,6 +598,59 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     expect([result, await sales()]).toEqual([code, ids]);
   });
 
+  test('if the function throws after the guard has failed to repeat, only its token is stored', async () => {
+    const own = { name: 'elsewhere', token: 2 };
+    const result = fence.transaction<Connection, unknown>(pool, own, async (db) => {
+      await sending(add(1), 'USE information_schema', "PREPARE s FROM 'DO 0'; EXECUTE s", 'USE test')(db);
+      throw new Error('declined');
+    });
+    await expect(result).rejects.toThrow('declined');
+    await expect(fence.guard({ ...own, token: 1 }, other.query)).rejects.toBeInstanceOf(StaleToken);
+    expect(await sales()).toEqual([]);
+  });
+
+  test.each([0, 1])('a session keeps autocommit = %i after a commit, a throw and a stale token', async (setting) => {
+    const direct = pool as mysql.Pool;
+    await direct.query(`SET autocommit = ${setting}`);
+    onTestFinished(async () => void (await direct.query('SET autocommit = 1')));
+    const session = () => rowsOf(direct.query('SELECT @@autocommit, connection_id()'));
+    const before = await session();
+    for (const transaction of [() => run(ignore), () => run(sending('ROLLBACK')), () => run(ignore, 1)]) {
+      await transaction().catch(ignore);
+      await run(() => Promise.reject(new Error('declined'))).catch(ignore);
+      expect(await session()).toEqual(before);
+    }
+  });
+
+  test('if the connection is lost after the commit, it resolves, and the pool gets a new connection', async () => {
+    const { relay, own, relayed } = await openRelayed();
+    const cut = relay.cutAt((request) => request.endsWith('autocommit = 1'));
+    await Promise.all([relayed((db) => db.query(add(1))), cut]);
+    await own.query(add(2));
+    expect(await sales()).toEqual([1, 2]);
+  });
+
+  test('a prepared statement is closed after its queued calls', async () => {
+    await fence.transaction(pool as mysql.Pool, lock, async (db) => {
+      const statement = await db.prepare('INSERT INTO sales VALUES (?)');
+      await Promise.all([statement.execute([1]), statement.execute([2]), statement.close()]);
+    });
+    expect(await sales()).toEqual([1, 2]);
+  });
+
+  test('after the function has thrown, the callback connection is refused, but destroy() is not', async () => {
+    let kept: mysql.PoolConnection | undefined;
+    let during: unknown;
+    const result = fence.transaction(pool as mysql.Pool, lock, (db) => {
+      kept = db;
+      during = new Promise(setImmediate).then(() => db.connection).catch(String);
+      throw new Error('another branch has failed');
+    });
+    await expect(result).rejects.toThrow('another branch');
+    expect(await during).toContain('await each statement');
+    expect(() => kept?.destroy()).not.toThrow();
+  });
+
   test.each([
     ['DELETE FROM sales WHERE id = 9', true, []],
     ['COMMIT AND CHAIN', false, [1]],
@@ -621,13 +760,17 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     expect([isRetryable(error), await sales()]).toEqual([true, []]);
   });
 
-  test('it rejects after a deadlock that a procedure or the callback connection has caught', async () => {
-    const handler = 'DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END';
-    const catchers: ((db: mysql.PoolConnection) => Promise<unknown>)[] = [
-      (db) => new Promise((done) => (db.connection as unknown as withCallbacks.Connection).query(take(2), done)),
-    ];
+  test('no write commits after a deadlock that a procedure or the callback connection has caught', async () => {
+    const body = `DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; SELECT 1; ${take(2)}; ${add(2)}; END`;
     // The test's MariaDB has no system tables, and therefore only anonymous procedures.
-    if (name === 'MariaDB') catchers.push((db) => db.query(`BEGIN NOT ATOMIC ${handler}; SELECT 1; ${take(2)}; END`));
+    if (name === 'MySQL') await other.query(`CREATE PROCEDURE book() BEGIN ${body}`);
+    const bare = (db: mysql.PoolConnection) => (db.connection as unknown as withCallbacks.Connection).promise();
+    const catchers: ((db: mysql.PoolConnection) => Promise<unknown>)[] = [
+      (db) => bare(db).query(take(2)),
+      (db) => Promise.allSettled([bare(db).query(take(2)), bare(db).query(add(2))]).then(() => db.query(add(3))),
+      (db) => db.query(take(2)).catch(() => bare(db).query(add(2))),
+      (db) => db.query(name === 'MySQL' ? 'CALL book()' : `BEGIN NOT ATOMIC ${body}`).then(() => db.query(add(3))),
+    ];
     for (const fn of catchers) expect(await withDeadlock(fn)).toMatchObject({ code: 'LOCKD_INVALID' });
     expect(await sales()).toEqual([]);
   });

@@ -1,0 +1,51 @@
+/** Finds the jobs that began inside a database transaction, whose rollback would not undo their records. */
+import { nodeModule } from '../../time/node-module.ts';
+import type { HeldLock } from '../held-lock.ts';
+import { type AsyncHooks, type AsyncStorage, trackedLocks } from '../holding.ts';
+
+/** The locks of the jobs of all clients, numbered in the order of their starts. */
+const jobNumbers = new WeakMap<HeldLock, number>();
+let jobCount = 0;
+
+/** The transactions in whose functions the current call runs. */
+let storage: AsyncStorage<readonly TransactionScope[]> | undefined;
+const running = new Set<TransactionScope>();
+
+export function jobBegan(lock: HeldLock): void {
+  jobNumbers.set(lock, ++jobCount);
+}
+
+/** Create one when a transaction begins. */
+export class TransactionScope {
+  readonly #earlierJobs = jobCount;
+  /** The transaction's function can pass its connection out to the rest of this lock's function. */
+  readonly #around = trackedLocks()?.[0];
+
+  /** Runs the transaction's function. */
+  async run<Value>(work: () => Value | PromiseLike<Value>): Promise<Value> {
+    const hooks = nodeModule<AsyncHooks>('node:async_hooks');
+    // Without a client that tracks its locks, no job could be found, and the storage would only slow promises down.
+    if (hooks === undefined || trackedLocks() === undefined) return await work();
+    storage ??= new hooks.AsyncLocalStorage();
+    const outer = storage.getStore()?.filter((scope) => running.has(scope)) ?? [];
+    running.add(this);
+    try {
+      // A query builder does its work in `then`, which must run in this context too.
+      return await storage.run([...outer, this], async () => await work());
+    } finally {
+      running.delete(this);
+      if (running.size === 0 && storage.enabled === true) storage.disable();
+    }
+  }
+
+  /**
+   * Returns the lock of the job that makes the current call, if that job began after the transaction, and in its function
+   * or under the same lock. A shared queue or a driver's callback can give a call the async context of any other job.
+   */
+  innerJob(): HeldLock | undefined {
+    if (jobCount === this.#earlierJobs) return undefined;
+    const locks = trackedLocks() ?? [];
+    const isInside = storage?.getStore()?.includes(this) === true || locks.some((lock) => lock === this.#around);
+    return isInside ? locks.find((lock) => (jobNumbers.get(lock) ?? 0) > this.#earlierJobs && lock.held) : undefined;
+  }
+}
