@@ -20,7 +20,9 @@ function note(message, fields) {
   if (message === 'connected to a peer') links.add(fields.peer);
   if (fields?.role !== undefined && fields.term !== undefined) isServing = message === 'serving as leader';
 }
-const log = { debug: note, info: note, warn: note, error: note };
+const warn = (message, fields) =>
+  fields?.code?.startsWith?.('LOCKD_') ? seen.warnings.push(fields.code) : note(message, fields);
+const log = { debug: note, info: note, warn, error: note };
 
 const own = node && (await createNode({ ...node, initialCluster: new Map(node.initialCluster) }));
 const locks = await (own ? connect({ transport: own.localTransport(), background: true }) : embed({ ...options, log }));

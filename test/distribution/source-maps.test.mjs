@@ -36,7 +36,7 @@ const linesOf = (...path) => readFileSync(join(cwd, ...path), 'utf8').split('\n'
 test.each([
   ['an ES module', BAD_PEERS, [], /^new NodeStartError\(/],
   ['CommonJS', BAD_PEERS, ['--no-experimental-require-module'], /^new NodeStartError\(/],
-  ['the SDK alone', "await require('@lockd/client').connect({ endpoints: 7 })", [], /^new \w*Error\(/],
+  ['the SDK alone', "require('@lockd/client').webSocketTransport({ unknown: 7 })", [], /^new \w*Error\(/],
   ['the Raft library', "require('@lockd/raft').invariant(false, 'a')", [], /^new \w+\(/],
 ])('a stack trace of %s leads to the expression that created the error', (_name, code, flags, expression) => {
   const { stdout, stderr, status } = translate(stackOf(code, flags));

@@ -21,9 +21,9 @@ const stopping = new AbortController();
 function writeLog(line: string): void {
   process.stderr.write(line);
   const { level, message, code } = JSON.parse(line) as Readonly<Record<string, string | undefined>>;
-  // The process warning with the same code is in the journal already.
-  const isWarningCopy = level === 'warn' && code?.startsWith('LOCKD_') === true;
-  if (level !== 'info' && !isWarningCopy) journal({ type: 'message', kind: `log ${message}`, text: line.trim() });
+  if (level === 'warn' && code?.startsWith('LOCKD_') === true)
+    journal(messageOf('warning', Object.assign(new Error(message), { code })));
+  else if (level !== 'info') journal({ type: 'message', kind: `log ${message}`, text: line.trim() });
 }
 
 process.on('disconnect', () => process.exit(1));

@@ -1,5 +1,6 @@
 import type { ClientCore } from '../core/client-core.ts';
-import { countAsHandled, Deferred } from '../errors/deferred.ts';
+import { settledForCaller } from '../errors/callers.ts';
+import { Deferred } from '../errors/deferred.ts';
 import { closedError, LockdError } from '../errors/errors.ts';
 import type { NameInfo, WatchResult, WatchScope } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
@@ -17,8 +18,9 @@ export interface WatchOptions {
 
 export interface WatchParts<Value> {
   readonly core: ClientCore;
-  /** The lock name as it is sent to the server: escaped, and with the client's `prefix`. */
   readonly name: string;
+  /** The lock name as it is sent to the server: escaped, and with the client's `prefix`. */
+  readonly wireName: string;
   readonly scope: WatchScope;
   readonly signal: AbortSignal | undefined;
   readonly sections: CriticalSections;
@@ -64,7 +66,7 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
     const interruptJobs = this.#parts.sections.jobs.interrupter();
     const call = Object.assign(new Deferred<IteratorResult<Value, undefined>>(), { interruptJobs });
     if (this.#calls.push(call) === 1) this.#request();
-    return call.promise;
+    return settledForCaller(call.promise, this.#parts.name, [this.#parts]);
   }
 
   return(): Promise<IteratorResult<Value, undefined>> {
@@ -74,7 +76,7 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   }
 
   #request(): void {
-    const { core, name, scope, signal } = this.#parts;
+    const { core, wireName: name, scope, signal } = this.#parts;
     // Reject only at the end of the event loop iteration, so that a caller's catch-and-retry loop cannot starve timers
     // and sockets.
     if (this.#isTooLate && signal?.aborted !== true) {
@@ -100,11 +102,8 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
 
   #requestFailed(error: unknown): void {
     const { signal } = this.#parts;
-    if (signal?.aborted === true) {
-      // The caller aborted the call, so an unhandled rejection is not worth reporting.
-      for (const call of this.#calls) countAsHandled(call.promise);
-      this.#fail(signal.reason);
-    } else if (error instanceof LockdError && error.code === 'LOCKD_CLOSED') {
+    if (signal?.aborted === true) this.#fail(signal.reason);
+    else if (error instanceof LockdError && error.code === 'LOCKD_CLOSED') {
       for (const call of this.#calls) call.interruptJobs();
       this.#end();
     } else this.#fail(error);

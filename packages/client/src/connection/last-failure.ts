@@ -19,11 +19,11 @@ export class LastFailure {
 
   /** Records that a connection has closed. */
   closed(link: Link, reason: string): void {
-    this.#text = `${link.address}: ${reason}`;
+    this.#text = reason.startsWith(link.address) ? reason : `${link.address}: ${reason}`;
     this.#isRefused = false;
     if (link.endpoint === this.#authFailure?.link.endpoint) this.#authFailure = undefined;
     this.#byAddress.delete(link.address);
-    this.#byAddress.set(link.address, reason.startsWith(link.address) ? reason : this.#text);
+    this.#byAddress.set(link.address, this.#text);
     const [oldest] = this.#byAddress.keys();
     if (oldest !== undefined && this.#byAddress.size > MAX_ADDRESSES) this.#byAddress.delete(oldest);
   }

@@ -33,7 +33,7 @@ export interface Command {
 const okOrNull = (isDone: boolean): 'OK' | null => (isDone ? 'OK' : null);
 
 const DELETE: Command = {
-  run: ({ store, answer }, args) => answer(store.release(keysOf(counted('DEL', args)), null)),
+  run: ({ store, answer }, args) => answer(args, store.release(keysOf(counted('DEL', args)), null)),
 };
 
 /** The supported Redis commands, by their lower-case names. */
@@ -43,19 +43,20 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>(
       readOptions: setOptions,
       run({ store, answer }, args) {
         const durationMs = durationOfSet(args);
-        return answer(store.acquire(keysOf([args[0] as string]), args[1] as string, durationMs), okOrNull);
+        return answer(args[0], store.acquire(keysOf([args[0] as string]), args[1] as string, durationMs), okOrNull);
       },
     },
     setnx: {
       run({ store, answer }, args) {
         const [key = '', value = ''] = counted('SETNX', args, 2);
-        return answer(store.acquire(keysOf([key]), value, null), Number);
+        return answer(args[0], store.acquire(keysOf([key]), value, null), Number);
       },
     },
-    get: { run: ({ store, answer }, args) => answer(store.get(counted('GET', args, 1)[0] as string)) },
+    get: { run: ({ store, answer }, args) => answer(args[0], store.get(counted('GET', args, 1)[0] as string)) },
     exists: {
       run: ({ store, answer }, args) =>
         answer(
+          args,
           Promise.all(counted('EXISTS', args).map(async (key) => await store.peek(key))),
           (values) => values.filter((value) => value !== null).length,
         ),
@@ -91,7 +92,7 @@ export const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>(
         return context.answerAtOnce(() => reply);
       },
     },
-    ping: { run: (context, args) => context.answer(context.ping(), () => args[0] ?? 'PONG') },
+    ping: { run: (context, args) => context.answer([], context.ping(), () => args[0] ?? 'PONG') },
   } satisfies Record<string, Command>),
 );
 
@@ -109,7 +110,7 @@ function expire(name: string, unitMs: number): Command {
     run({ store, answer }, args) {
       if (args.length > 2) throw unsupported(`${name} with NX, XX, GT or LT`);
       const [key = '', amount] = counted(name, args, 2);
-      return answer(store.expire(key, unitMs * integerOf(amount, 'the duration of a lock')), Number);
+      return answer(args[0], store.expire(key, unitMs * integerOf(amount, 'the duration of a lock')), Number);
     },
   };
 }
@@ -120,7 +121,7 @@ function expire(name: string, unitMs: number): Command {
  */
 function timeToLive(name: string, unitMs: number): Command {
   const replyOf = (restMs: number): number => (restMs < 0 ? restMs : Math.floor(restMs / unitMs));
-  return { run: ({ store, answer }, args) => answer(store.ttl(counted(name, args, 1)[0] as string), replyOf) };
+  return { run: ({ store, answer }, args) => answer(args[0], store.ttl(counted(name, args, 1)[0] as string), replyOf) };
 }
 
 /**

@@ -173,11 +173,11 @@ describe('re-entry', () => {
     expect([entering.state, outer.holdCount]).toEqual(['rejected', 1]);
   });
 
-  test('a re-entrant acquire is never sent if close() is called right after it', async () => {
+  test('a re-entrant acquire is never sent if close({ force: true }) is called right after it', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a'));
     const entering = outcome(client.acquire('a', { reentrant: outer }));
-    void client.close();
+    void client.close({ force: true });
     await world.settle();
     expect(entering.error).toMatchObject({ code: 'LOCKD_CLOSED' });
     expect(cluster.sent('acquire')).toHaveLength(1);
@@ -571,7 +571,7 @@ describe('reads', () => {
 });
 
 describe('closing', () => {
-  test('client.close() ends the session, aborts the signals of held locks, rejects pending calls, and leaves no timer', async () => {
+  test('client.close({ force: true }) ends the session, aborts the signals of held locks, rejects pending calls, and leaves no timer', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     cluster.occupy('b');
@@ -579,7 +579,7 @@ describe('closing', () => {
     const reading = outcome(client.inspect('a'));
     await world.settle();
     const pending = outcome(client.inspect('a'));
-    const closing = client.close();
+    const closing = client.close({ force: true });
     expect(lock.signal.reason).toMatchObject({ reason: 'client-closed' });
     await world.settle();
     await closing;

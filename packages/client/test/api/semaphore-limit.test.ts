@@ -1,4 +1,4 @@
-import type { HeldLock } from '@lockd/client';
+import type { HeldLock, Semaphore } from '@lockd/client';
 import { expect, test } from 'vitest';
 import { connected, connecting, outcome, type Scene, soon } from '../support/setup.ts';
 import { fixedRandom } from '../support/world.ts';
@@ -81,9 +81,8 @@ test('setLimit is sent once if it overlaps no request of its object with another
   expect(cluster.sent('set-limit')).toHaveLength(3);
 });
 
-test('a raised limit is sent again after an earlier request that an overload has delayed, which does not fail', async () => {
-  const { world, cluster, client } = await standing(2);
-  const semaphore = client.semaphore('api', { limit: 2 });
+/** Makes a request that is repeated after a broken connection, and that the node then keeps refusing as overloaded. */
+async function overloaded({ world, cluster }: Scene, semaphore: Semaphore): Promise<ReturnType<typeof outcome>> {
   cluster.intercept = (_, message) => message[0] === 'acquire';
   const acquired = outcome(semaphore.acquire({ wait: Number.POSITIVE_INFINITY }));
   await world.settle();
@@ -92,12 +91,30 @@ test('a raised limit is sent again after an earlier request that an overload has
     return message[0] === 'acquire';
   };
   cluster.breakConnections();
-  const raised = outcome(semaphore.setLimit(10));
-  await world.advance(2000);
-  expect([raised.state, acquired.state]).toEqual(['pending', 'pending']);
-  cluster.intercept = undefined;
-  await world.advance(3000);
-  expect([raised.state, acquired.state, cluster.sent('set-limit').length]).toEqual(['fulfilled', 'fulfilled', 2]);
+  await world.advance(1000);
+  expect(acquired.state).toBe('pending');
+  return acquired;
+}
+
+test('in an overload, a raise of the limit does not hold up a later lowering', async () => {
+  const scene = await standing(4);
+  const semaphore = scene.client.semaphore('api', { limit: 4 });
+  const acquired = await overloaded(scene, semaphore);
+  const changes = [10, 1].map((limit) => outcome(semaphore.setLimit(limit)));
+  await scene.world.advance(3000);
+  expect([...changes.map(({ state }) => state), semaphore.limit]).toEqual(['fulfilled', 'fulfilled', 1]);
+  expect(acquired.error).toMatchObject({ code: 'LOCKD_OVERLOADED' });
+});
+
+test('a raise that fails after its first response leaves the object at the lower limit', async () => {
+  const { world, cluster, client } = await standing(4);
+  const semaphore = client.semaphore('api', { limit: 4 });
+  cluster.intercept = (_, message) => message[0] === 'acquire';
+  void outcome(semaphore.acquire());
+  await world.settle();
+  const raised = outcome(semaphore.setLimit(10, { timeout: '1s' }));
+  await world.advance(1100);
+  expect([raised.error, semaphore.limit]).toMatchObject([{ outcome: 'unknown' }, 4]);
 });
 
 test('a setLimit that certainly had no effect changes neither the object nor the requests beside it', async () => {
@@ -128,18 +145,10 @@ test.each([
 });
 
 test('a repeated request with the old limit that the node keeps refusing fails, and does not hold setLimit up', async () => {
-  const { world, cluster, client } = await standing(10);
+  const scene = await standing(10);
+  const { world, client } = scene;
   const semaphore = client.semaphore('api', { limit: 10 });
-  cluster.intercept = (_, message) => message[0] === 'acquire';
-  const acquired = outcome(semaphore.acquire({ wait: Number.POSITIVE_INFINITY }));
-  await world.settle();
-  cluster.intercept = (connection, message) => {
-    if (message[0] === 'acquire') cluster.refuse(connection, message, 'LOCKD_OVERLOADED', true);
-    return message[0] === 'acquire';
-  };
-  cluster.breakConnections();
-  await world.advance(1000);
-  expect(acquired.state).toBe('pending');
+  const acquired = await overloaded(scene, semaphore);
   const lowered = outcome(semaphore.setLimit(2));
   await world.advance(3000);
   expect([lowered.state, acquired.error]).toMatchObject(['fulfilled', { code: 'LOCKD_OVERLOADED' }]);
@@ -160,7 +169,7 @@ test('a setLimit that is answered during close() resolves, although it has overl
     if (message[0] === 'close') deliver();
     return false;
   };
-  void client.close();
+  void client.close({ force: true });
   await world.advance(100);
   expect(lowered.state).toBe('fulfilled');
 });

@@ -78,16 +78,47 @@ describe('close()', () => {
     for (const { error } of outside) expect(error).toMatchObject({ code: 'LOCKD_CLOSED', outcome: 'not-applied' });
   });
 
-  test('close() releases a lock from a plain acquire() immediately, even while a withLock() callback runs', async () => {
+  test('close() aborts the signal of a lock from a plain acquire(), and resolves when its holder has released it', async () => {
     const { world, cluster, client } = await connected();
+    const lock = await soon(world, client.acquire('bare'));
+    const closing = outcome(client.close());
+    await world.advance(2400);
+    expect([lock.signal.aborted, lock.held, closing.state]).toEqual([true, true, 'pending']);
+    expect(cluster.holder('bare')).toBeDefined();
+    await soon(world, lock.release());
+    expect([closing.state, cluster.sessions.size]).toEqual(['fulfilled', 0]);
+  });
+
+  test.each(['outside', 'inside'])(
+    'close() releases a lock from a plain acquire() %s a finished callback after half of `releaseTimeout`, and reports that',
+    async (where) => {
+      const onReleaseError = vi.fn<() => void>();
+      const { world, cluster, client } = await connected({ onReleaseError });
+      await soon(
+        world,
+        where === 'inside' ? client.withLock('a', () => client.acquire('bare')) : client.acquire('bare'),
+      );
+      const closing = outcome(client.close());
+      await world.advance(2499);
+      expect(cluster.holder('bare')).toBeDefined();
+      await world.advance(1);
+      expect([closing.state, cluster.holder('bare'), cluster.sessions.size]).toEqual(['fulfilled', undefined, 0]);
+      expect(onReleaseError.mock.calls).toMatchObject([
+        [{ code: 'LOCKD_CLOSED', message: expect.stringContaining('released "bare" after waiting 2500 ms') }],
+      ]);
+    },
+  );
+
+  test('close() releases a lock from a plain acquire() while a withLock() callback runs, unless that callback took it', async () => {
+    const { world, cluster, client } = await connected({ onReleaseError: () => {} });
     const job = work();
     const acquired = outcome(client.acquire('bare'));
-    void client.withLock('a', job.body);
+    void client.withLock('a', (lock) => client.acquire('inner').then(() => job.body(lock)));
     await world.settle();
     void client.close();
-    await world.settle();
+    await world.advance(2500);
     expect([cluster.holder('bare'), (acquired.value as HeldLock).held]).toEqual([undefined, false]);
-    expect(cluster.holder('a')).toBeDefined();
+    expect([cluster.holder('a'), cluster.holder('inner')]).not.toContain(undefined);
     job.finish();
     await world.advance(100);
     expect(cluster.sessions.size).toBe(0);
@@ -354,7 +385,7 @@ describe('a job that runs at close()', () => {
     outcome(shape(client, once, () => step.body(undefined as never)));
     await world.settle();
     void client.close();
-    await world.advance(1000);
+    await world.advance(3000);
     step.finish();
     await world.advance(100);
     expect(cluster.sessions.size).toBe(0);
@@ -458,7 +489,7 @@ test('calls that are not awaited cause no unhandled rejection on close() or when
   void client.acquire('late');
   void client.election('late').run(() => {});
   void client.withLock('late', () => {});
-  await world.advance(2000);
+  await world.advance(3000);
   await new Promise((resolve) => setTimeout(resolve));
   expect(cluster.sessions.size).toBe(0);
 });

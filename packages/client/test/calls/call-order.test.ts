@@ -210,7 +210,7 @@ describe('the changes of a held lock', () => {
       const waiting = outcome(lock.extend('2m'));
       if (reason === 'stolen') cluster.take('a', reason);
       else if (reason === 'session-ended') cluster.endSession(lock.session, true);
-      else void client.close();
+      else void client.close({ force: true });
       await world.advance(200);
       const expected = reason === 'client-closed' ? { code: 'LOCKD_CLOSED' } : { reason, outcome: 'not-applied' };
       expect(waiting.error).toMatchObject(expected);

@@ -65,7 +65,7 @@ describe('endpoints of two clusters in one list', () => {
     for (let client = 0; client < 4; client++) {
       const connecting = start({ clusterId: 'other' });
       expect(await lockedBy(world, connecting)).toMatchObject({ held: true });
-      void connecting.value?.close();
+      void connecting.value?.close({ force: true });
       await world.settle();
     }
     expect([clusters[0].grants.length, clusters[1].grants.length]).toEqual([0, 4]);

@@ -23,7 +23,7 @@ function asksFor(cluster: ScriptedCluster, token: string): void {
 const REFUSED = {
   code: 'LOCKD_UNAUTHORIZED',
   retryable: false,
-  message: expect.stringMatching(/^fake:\/\/n\d: this token is not accepted$/) as string,
+  message: expect.stringMatching(/^fake:\/\/n\d: this token is not accepted( \(in a call for "\w+"\))?$/) as string,
 };
 
 describe('a client whose token is not accepted any more', () => {

@@ -17,3 +17,13 @@ test('the stack trace of a failed acquire contains the application functions tha
     expect.stringMatching(/ at (async )?sellTicket [^]* at (async )?sellInside /),
   ]);
 });
+
+test('the error of an outage names the silent node once', async () => {
+  const { world, cluster, client } = await connected();
+  for (const node of cluster.endpoints) cluster.stop(node);
+  const reading = outcome(client.inspect('a', { timeout: 2600 }));
+  await world.advance(2600);
+  expect((reading.error as Error).message).toBe(
+    'no response within 2600 ms: fake://n1 has not responded for 2500 ms (in a call for "a")',
+  );
+});

@@ -67,7 +67,7 @@ test('the diagnostics channels report an aborted acquire as failed, and do not r
   controller.abort(reason);
   await world.settle();
   expect(waiting.error).toBe(reason);
-  const closing = client.close();
+  const closing = client.close({ force: true });
   await world.settle();
   await closing;
   expect(told).toMatchObject([

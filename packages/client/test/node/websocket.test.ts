@@ -110,7 +110,7 @@ describe('over real WebSockets', () => {
     const { endpoint } = await listen(() => SUBPROTOCOL_JSON);
     const client = await connect({ endpoints: [endpoint] });
     expect((await client.acquire('a')).held).toBe(true);
-    await client.close();
+    await client.close({ force: true });
   });
 
   test('connect() fails with the cause for a WebSocket server that is not lockd, a closed port, a node without TLS, and an invalid address', {

@@ -781,7 +781,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     const unanswered = outcome(client.acquire('d'));
     await drain(world, 1);
     expect([cluster.holder('d')?.session, unanswered.state]).toEqual([cluster.session.id, 'pending']);
-    const closing = outcome(client.close());
+    const closing = outcome(client.close({ force: true }));
     expect(held.held).toBe(false);
     await world.settle();
     expect(closing.state).toBe('fulfilled');
@@ -808,7 +808,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
       cluster.refuse(connection, message, 'LOCKD_OVERLOADED', true);
       return true;
     };
-    const closing = outcome(client.close());
+    const closing = outcome(client.close({ force: true }));
     await world.settle();
     expect([refusals, closing.state, cluster.holder('b') === undefined]).toEqual([1, 'pending', false]);
     await world.advance(1000);

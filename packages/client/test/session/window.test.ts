@@ -48,7 +48,7 @@ describe('the send window', () => {
     const { world, cluster, client } = await connected({ maxPending: 10 });
     cluster.isDeaf = true;
     const all = Array.from({ length: 11 }, (_, index) => outcome(client.acquire(`k${index}`)));
-    await Promise.resolve();
+    await new Promise((resolve) => setImmediate(resolve));
     expect(all.at(-1)?.error).toMatchObject({ code: 'LOCKD_OVERLOADED', retryable: true, outcome: 'not-applied' });
     expect(all.slice(0, 10).every((one) => one.state === 'pending')).toBe(true);
     await world.settle();

@@ -1,4 +1,4 @@
-import { isTypo, meantName } from '@lockd/client/internal';
+import { adaptLogger, isTypo, meantName } from '@lockd/client/internal';
 import { warnOnce } from '@lockd/client/protocol';
 import { newPathProblem } from '../config/new-path.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
@@ -6,7 +6,6 @@ import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
 import { loadChunk, loadOwnAddon } from '../storage/installation.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
 import { applicationClock } from '../support/clock.ts';
-import { adaptLogger } from '../support/log-adapter.ts';
 import { refuseJsdom } from './app-thread/test-runners.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './thread-bridge/embedded-node.ts';
 import { localTransport } from './thread-bridge/local-transport.ts';

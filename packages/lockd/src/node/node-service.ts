@@ -1,3 +1,4 @@
+import { adaptLogger } from '@lockd/client/internal';
 import type { LockHistory } from '@lockd/client/protocol';
 import { codecFor, type NodeStatus } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
@@ -11,7 +12,6 @@ import type { CrashWatch } from '../leases/crash-watch.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
 import { sleep, within } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
-import { adaptLogger } from '../support/log-adapter.ts';
 import type { ServiceConfiguration, ServiceEnvironment } from './environment.ts';
 import { type NodeParts, openParts } from './node-parts.ts';
 import { followLeader, turn } from './turn.ts';

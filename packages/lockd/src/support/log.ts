@@ -1,20 +1,9 @@
+import { LOG_LEVELS, type Logger, type LogLevel, loggerOf, withoutCollisions } from '@lockd/client/internal';
 import { printable, printableJson } from '@lockd/client/protocol';
 import { type Clock, isoTime, realClock } from './clock.ts';
 
-export const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
-export type LogLevel = (typeof LOG_LEVELS)[number];
-export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
-
-/**
- * Receives a node's log. Each entry has a message and optional structured fields. You can pass `console`, or a logger
- * of pino, Fastify or winston.
- */
-export interface Logger {
-  debug(message: string, fields?: LogFields): void;
-  info(message: string, fields?: LogFields): void;
-  warn(message: string, fields?: LogFields): void;
-  error(message: string, fields?: LogFields): void;
-}
+export type { LogFields, Logger, LogLevel } from '@lockd/client/internal';
+export { LOG_LEVELS, loggerOf };
 
 export interface LogOptions {
   readonly level: LogLevel;
@@ -77,20 +66,4 @@ export function createLogger(options: LogOptions): Logger {
     ];
     options.write(`${printable(parts.join(' '))}\n`);
   });
-}
-
-/** Renames the fields whose keys a logger writes itself, so that both values survive: `name` becomes `lockd_name`. */
-export function withoutCollisions(fields: LogFields, ownKeys: readonly string[]): LogFields {
-  return Object.fromEntries(
-    Object.entries(fields).map(([key, value]) => [ownKeys.includes(key) ? `lockd_${key}` : key, value]),
-  );
-}
-
-export function loggerOf(log: (level: LogLevel, message: string, fields: LogFields | undefined) => void): Logger {
-  return {
-    debug: (message, fields) => log('debug', message, fields),
-    info: (message, fields) => log('info', message, fields),
-    warn: (message, fields) => log('warn', message, fields),
-    error: (message, fields) => log('error', message, fields),
-  };
 }

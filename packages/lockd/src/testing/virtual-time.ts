@@ -1,4 +1,4 @@
-import { keptContext } from '@lockd/client/node';
+import { keptContext } from '@lockd/client/for-embed';
 import { type Scheduled, World } from '@lockd/raft/testing';
 
 /** A caller that waits for time to pass. */

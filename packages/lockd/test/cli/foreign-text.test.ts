@@ -82,7 +82,7 @@ test('CLI commands escape control characters in lock names and metadata in text 
   await inspect(name, new Settings({ endpoints, output: 'json' }, {}));
   expect(written).toMatch(/^[ -~]*\n$/);
   expect(JSON.parse(written)).toMatchObject({ name, holders: [{ metadata }] });
-  await client.close();
+  await client.close({ force: true });
 });
 
 test('CLI commands show how to quote a lock name if the user passes its escaped form, copied from the output', async () => {
@@ -103,7 +103,7 @@ test('CLI commands show how to quote a lock name if the user passes its escaped 
   await release(String.raw`nightly\r`, forced);
   const remedy = String.raw`lockd: "nightly\r" is in use: write it as $'nightly\x0d' in bash`;
   expect(notes).toBe(`${remedy}\n`.repeat(3));
-  await client.close();
+  await client.close({ force: true });
   notes = '';
   await inspect('nightly', settings);
   await list('nightly', settings);

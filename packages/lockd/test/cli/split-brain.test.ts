@@ -116,7 +116,7 @@ describe('split-brain protection (built package)', () => {
     const runJob = async ({ clientUrl }: LockNode): Promise<void> => {
       const client = await connect({ endpoints: [clientUrl] });
       await client.once('job', { key: 'a' }, () => runs++);
-      await client.close();
+      await client.close({ force: true });
     };
     const first = await startVoter('voter');
     await lockd('member', 'add', 'n2', '--peer', `127.0.0.1:${ports.n2}`, '--endpoints', first.clientUrl);
@@ -164,7 +164,7 @@ describe('split-brain protection (built package)', () => {
     expect(status).toMatchObject({ code: 0, stdout: expect.stringMatching(/n1 +quarantined .*on one machine only/) });
     const client = await connect({ endpoints });
     expect((await client.acquire('a')).held).toBe(true);
-    await client.close();
+    await client.close({ force: true });
     await stopAll();
     expect((await lockd('verify', '--data-dir', at('recovered-n1'))).stdout).toContain('Quarantined');
   });

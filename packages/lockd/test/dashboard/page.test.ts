@@ -62,6 +62,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', () => {
       expect.stringContaining('top: 0%'),
       expect.stringContaining('top: 50%'),
     ]);
+    await client.close({ force: true });
   });
 
   test('the dashboard escapes HTML and invisible characters in lock names and metadata, and links to each lock', {
@@ -90,6 +91,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', () => {
       expect([await page.locator('main img, main b').count(), await overflow()]).toEqual([0, 0]);
       await page.goBack();
     }
+    await client.close({ force: true });
   });
 });
 

@@ -50,7 +50,7 @@ beforeEach(() => {
 
 async function open(options: Partial<EmbedOptions> = {}) {
   const client = await embed({ peers: '127.0.0.1', secret: 's'.repeat(32), dataDir, ...options });
-  onTestFinished(() => client.close());
+  onTestFinished(() => client.close({ force: true }));
   return client;
 }
 
@@ -197,21 +197,20 @@ test('a logger gets each warning once, with only its code, until its last client
   const warnings = processWarnings();
   const log = recordingLogger();
   instance.stop = async () => warnOnce('LOCKD_HANDOVER_FAILED', 'while closing');
-  const [first, second] = [await open({ log, strict: false, ...{ colour: 'a' } }), await open({ log })];
+  const [first, second] = [await open({ log }), await open({ log })];
   warnOnce('LOCKD_INVALID', 'with two clients');
   await first.close();
   await first.close();
   await second.close();
   warnOnce('LOCKD_INVALID', 'afterwards');
   expect(log.warn.mock.calls).toEqual([
-    [expect.stringContaining('`colour`'), { code: 'LOCKD_INVALID' }],
     ['with two clients', { code: 'LOCKD_INVALID' }],
     ['while closing', { code: 'LOCKD_HANDOVER_FAILED' }],
   ]);
-  expect(warnings).toHaveLength(4);
+  expect(warnings).toEqual([including('afterwards')]);
 });
 
-test('a warning skips the console and the logger of a failed call, and survives loggers that fail', async () => {
+test('a warning reaches the console, skips the logger of a failed call, and survives loggers that fail', async () => {
   processWarnings();
   const onConsole = vi.spyOn(console, 'warn').mockImplementation(() => {});
   const [ofFailedCall, working] = [recordingLogger(), recordingLogger()];
@@ -219,7 +218,7 @@ test('a warning skips the console and the logger of a failed call, and survives 
   const failures: (() => unknown)[] = [() => expect.unreachable(), () => Promise.reject(new Error('full'))];
   for (const log of [console, ...failures.map((warn) => ({ ...silentLogger, warn })), working]) await open({ log });
   warnOnce('LOCKD_INVALID', 'text');
-  expect([onConsole, ofFailedCall.warn, working.warn].map(({ mock }) => mock.calls.length)).toEqual([0, 0, 1]);
+  expect([onConsole, ofFailedCall.warn, working.warn].map(({ mock }) => mock.calls.length)).toEqual([1, 0, 1]);
 });
 
 test("a logger that fails on the instance's lines causes one warning, and no error", async () => {

@@ -1,4 +1,5 @@
 // A process that calls embed(). Its arguments are the module of `lockd` and the options. Its parent sends it commands.
+import { writeSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 
 const [lockd, options] = process.argv.slice(2);
@@ -6,7 +7,11 @@ const { embed } = await import(lockd);
 const logLines = [];
 const keep = (message, fields) =>
   logLines.push(`${new Date().toISOString()} ${message} ${JSON.stringify(fields ?? {})}`);
-const log = { debug() {}, info: keep, warn: keep, error: keep };
+const warn = (message, fields) => {
+  keep(message, fields);
+  if (/^LOCKD_/.test(fields?.code)) writeSync(2, `[${fields.code}] LockdWarning: ${message}\n`);
+};
+const log = { debug() {}, info: keep, warn, error: keep };
 const locks = await embed({ ...JSON.parse(options), log }).catch(async (error) => {
   await new Promise((resolve) => process.send({ error: error.message }, resolve));
   process.exit(1);

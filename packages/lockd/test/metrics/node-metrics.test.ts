@@ -106,7 +106,7 @@ test('lockd_holds_ended_total counts ended locks by cause on the leader, and cou
   await nodes.result(Promise.all([client.acquire('b'), client.acquire('c')]));
   await nodes.result(thief.acquire('b', { steal: true }));
   await nodes.pass(2000);
-  await nodes.result(client.close());
+  await nodes.result(client.close({ force: true }));
   const countsOn = (name?: string) =>
     ['released', 'lease-expired', 'stolen', 'session-ended'].map((cause) =>
       valueOf(`lockd_holds_ended_total{cause="${cause}"}`, name),

@@ -1,13 +1,13 @@
 import { Console } from 'node:console';
 import { Writable } from 'node:stream';
 import { connect, type LockClient } from '@lockd/client';
+import { adaptLogger } from '@lockd/client/internal';
 import { neighbouringPorts, until } from '@lockd/testkit';
 import { pino } from 'pino';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import winston from 'winston';
 import { NodeService } from '../../src/node/node-service.ts';
 import { createLogger, type Logger } from '../../src/support/log.ts';
-import { adaptLogger } from '../../src/support/log-adapter.ts';
 import { testCluster } from '../../src/testing/index.ts';
 import { temporaryDirectory } from '../embed/helpers.ts';
 import { builtPackage, configurations } from './embedded.ts';
@@ -91,6 +91,8 @@ async function steal(open: () => Promise<LockClient>): Promise<void> {
   await using operator = await open();
   await holder.acquire('a');
   await operator.acquire('a', { steal: true, metadata: { reason: 'hangs' } });
+  await operator.close({ force: true });
+  await holder.close({ force: true });
 }
 
 test('embed writes the fields of an audit line to pino', async () => {

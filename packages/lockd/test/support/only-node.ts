@@ -25,7 +25,7 @@ export async function withOnlyNode(
     client = await connect({ endpoints: [node.clientUrl] });
     await use(client, node);
   } finally {
-    await client?.close();
+    await client?.close({ force: true });
     await node.stop();
   }
 }

@@ -1,5 +1,6 @@
 /** Every public call of the SDK, with what `call-rules.test.ts` expects of it. */
 import type { HeldLock, LockClient } from '@lockd/client';
+import { settledForCaller } from '@lockd/client/internal';
 import { redisForLocks } from 'lockd/redis';
 
 /** The target of a call. Each call has its own lock name. */
@@ -74,7 +75,7 @@ const ON_SCHEDULE = {
 const REDIS = { ...READ, hasTimeout: false, hasSignal: false, level: 3, draining: 'ok' } as const;
 
 /** The calls that a client offers to the Redis adapter. No entry point exports their type. */
-type RedisPort = Record<'extend' | 'get', (...args: unknown[]) => Promise<unknown>>;
+type RedisPort = Record<'extend', (...args: unknown[]) => Promise<unknown>>;
 
 export const portOf = (client: LockClient): RedisPort => Reflect.get(client, Symbol.for('lockd.redisPort'));
 const adapterOf = (client: LockClient) => redisForLocks(client, { onError: () => {} });
@@ -219,10 +220,11 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'redis.extend': {
     ...REDIS,
     awaitsRelease: false,
-    call: ({ client, name }) => portOf(client).extend([name], 'v', null, 60_000, 10_000),
+    // The adapter's extend has retries of its own, so this row takes the place of the adapter.
+    call: ({ client, name }) => settledForCaller(portOf(client).extend([name], 'v', null, 60_000, 10_000), name),
   },
   'redis.release': { ...REDIS, call: ({ client, name }) => adapterOf(client).del(name) },
-  'redis.get': { ...REDIS, call: ({ client, name }) => portOf(client).get(name) },
+  'redis.get': { ...REDIS, call: ({ client, name }) => adapterOf(client).get(name) },
 };
 
 /** The public methods that have no entry in `ROWS`, grouped by the reason. */

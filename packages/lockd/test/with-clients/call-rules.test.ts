@@ -217,6 +217,132 @@ describe('`timeout`', () => {
   });
 });
 
+describe.each([1, 50])('a `wait` of %i ms', (wait) => {
+  const waits = (row: Row): boolean => 'wait' in row.defaults;
+
+  async function openDistant(): Promise<Scene> {
+    const scene = await open();
+    scene.internet.lag(scene.hostOf(scene.client), 'in', 120_000);
+    return scene;
+  }
+
+  test('gets a free lock, although the round trip takes longer', async () => {
+    const scene = await openDistant();
+    const calls = await scene.prepare(waits);
+    const results = scene.start(calls, { wait });
+    await scene.cluster.advance('2s');
+    expectStates(calls, results, () => 'ok');
+    expect(results['client.tryLock']?.value).toMatchObject({ held: true });
+  });
+
+  test('reports a held lock as busy, although the round trip takes longer', async () => {
+    const scene = await openDistant();
+    const calls = await scene.prepare((row) => waits(row) && row.prepare === undefined);
+    await (await scene.cluster.connect()).acquireAll(calls.map(({ subject }) => subject.name));
+    const reports = calls.map(({ row, subject }) =>
+      row.call(subject, { wait }).then(
+        (result) => (result === undefined || (result as { ok?: boolean }).ok === false ? 'busy' : result),
+        (error: LockdError) => (error.code === 'LOCKD_WAIT_TIMEOUT' && error.cause === undefined ? 'busy' : error),
+      ),
+    );
+    expect(await scene.cluster.advanceUntil(Promise.all(reports))).toEqual(calls.map(() => 'busy'));
+  });
+
+  test('ends after a second in an outage, or at a shorter `timeout`', async () => {
+    const scene = await open();
+    const isLockRequest = (row: Row): boolean => waits(row) && row.hasTimeout;
+    const [plain, hasty] = [await scene.prepare(isLockRequest), await scene.prepare(isLockRequest)];
+    cutOff(scene);
+    const results = [scene.start(plain, { wait }), scene.start(hasty, { wait, timeout: wait })];
+    await scene.cluster.advance('2s');
+    expect(results).toEqual([
+      byTitle(plain, () => ({ state: 'LOCKD_WAIT_TIMEOUT', ms: 1000 })),
+      byTitle(hasty, () => ({ state: 'LOCKD_NO_QUORUM', ms: wait })),
+    ]);
+  });
+});
+
+test('a request that is queued only near the end of its `wait` still names the holder', async () => {
+  const { client, cluster, internet, hostOf } = await open();
+  const holder = await (await cluster.connect()).acquire('a');
+  internet.lag(hostOf(client), 'in', 120_000);
+  const failure = await cluster.advanceUntil(client.acquire('a', { wait: 200 }).catch((error: unknown) => error));
+  expect(failure).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT', holder: { token: holder.token } });
+});
+
+describe('a rejection has the awaiting function in its stack, and the lock in its message', () => {
+  const WITHOUT_NAME = ['client.list', 'client.listSchedules', 'client.status', 'locks.query'];
+
+  async function applicationCode({ row, subject }: Call, options: object): Promise<Error | undefined> {
+    try {
+      await row.call(subject, options);
+      return undefined;
+    } catch (error) {
+      return error as Error;
+    }
+  }
+
+  /** Returns the titles of the calls that have rejected. */
+  async function check(
+    scene: Scene,
+    calls: readonly Call[],
+    options: object,
+    cause?: () => unknown,
+  ): Promise<string[]> {
+    const errors = Promise.all(calls.map((call) => applicationCode(call, options)));
+    await cause?.();
+    const rejected = (await scene.cluster.advanceUntil(errors)).flatMap((error, index) =>
+      error === undefined ? [] : [{ ...(calls[index] as Call), error }],
+    );
+    const isRight = ({ title, subject, error }: Call & { error: Error }): boolean =>
+      error.stack?.includes('applicationCode') === true &&
+      error.stack.includes(error.message) &&
+      error.message.match(/"(web-locks:)?\d+:/g)?.every((name) => name.endsWith(subject.name)) ===
+        (WITHOUT_NAME.includes(title) ? undefined : true);
+    expect(rejected.filter((each) => !isRight(each)).map(({ title, error }) => `${title}: ${error.stack}`)).toEqual([]);
+    return rejected.map(({ title }) => title);
+  }
+
+  test('after close(), for every call that can reject', async () => {
+    const scene = await open();
+    const calls = await scene.prepare((row) => row.closed !== 'ok');
+    await scene.cluster.advanceUntil(scene.client.close({ force: true }));
+    expect(await check(scene, calls, {})).toEqual(calls.map(({ title }) => title));
+  });
+
+  test('if close() ends the calls, which share one error', async () => {
+    const scene = await open();
+    const calls = await scene.prepare();
+    cutOff(scene);
+    const close = (): Promise<void> => scene.cluster.advance(100).then(() => void scene.client.close({ force: true }));
+    expect(await check(scene, calls, {}, close)).toContain('lock.release');
+  });
+
+  test.each(['15s', '5m'])('in an outage, with a session TTL of %s', async (sessionTtl) => {
+    const scene = await open({ sessionTtl });
+    const calls = await scene.prepare(
+      (row) => row.outage !== 'resolves' && (row.hasTimeout || row.outage !== 'outlasts it'),
+    );
+    const bounded = calls.filter(({ title }) => title !== 'client.cronJob');
+    cutOff(scene);
+    expect(await check(scene, bounded, {})).toEqual(bounded.map(({ title }) => title));
+  });
+
+  test('if an option is invalid', async () => {
+    const scene = await open();
+    // The Web Locks standard prescribes a TypeError.
+    const calls = await scene.prepare((row, title) => row.hasSignal && title !== 'locks.request');
+    const rejecting = calls.filter(({ title }) => !['client.watch', 'election.observe'].includes(title));
+    expect(await check(scene, rejecting, { signal: 7 })).toEqual(rejecting.map(({ title }) => title));
+  });
+
+  test('if the cluster level is too low', async () => {
+    const scene = await open({}, 1);
+    const calls = await scene.prepare((row) => row.level > 1);
+    expect(await check(scene, calls, {})).toEqual(calls.map(({ title }) => title));
+  });
+});
+
 describe('an abort', () => {
   test.each(['before', 'during'])(
     'aborting the signal %s an SDK call rejects the call at once with the abort reason',

@@ -82,12 +82,13 @@ test('during close({ drain }), a held lock can be re-entered, and the drain wait
   await cluster.advanceUntil(closed);
 });
 
-test('after close() without a drain, a lock from acquire() cannot be re-entered', async () => {
+test('during close() without a drain, the holder of a lock from acquire() can re-enter it, to finish its work', async () => {
   const outer = await client.acquire('x');
   const pending = client.acquire('x', { reentrant: outer });
-  void client.close();
-  for (const call of [pending, client.acquire('x', { reentrant: outer })])
-    await expect(call).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
+  const closing = client.close();
+  const inner = await Promise.all([pending, client.acquire('x', { reentrant: outer })]);
+  expect(inner.map(({ token }) => token)).toEqual([outer.token, outer.token]);
+  await Promise.all([...[outer, ...inner].map((lock) => lock.release()), closing]);
 });
 
 describe('the `minHold` of a re-entry counts from that re-entry', () => {

@@ -38,7 +38,7 @@ test.each(Object.entries(HOLDS))('a repeated release of %s fails only if it is a
   await cluster.advance('1s');
   release();
   await expect(lock.release()).rejects.toMatchObject({ code: 'LOCKD_NOT_HELD' });
-  await client.close();
+  await client.close({ force: true });
   release();
   await setImmediate();
   expect(reported).toEqual([]);

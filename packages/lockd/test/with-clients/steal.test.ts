@@ -50,7 +50,7 @@ test('if one lock of a partitioned client’s acquireAll() is stolen, its other 
     expect(both.held).toBe(false);
   } finally {
     line.cut = false;
-    await Promise.all([holder.close(), waiter.close(), thief.close()]);
+    await Promise.all([holder, waiter, thief].map((client) => client.close({ force: true })));
     await cluster.stop();
   }
 });

@@ -57,6 +57,13 @@ test('close() names the batch that has shortened the time for a cleanup', async 
   expect(warnings).toEqual(like(/"a" did not finish within 1400 ms.*raise `releaseTimeout`.*batch has used 600 ms/));
 });
 
+test('close() without a drain names the locks from acquire that it has released, in one warning', async () => {
+  const start: Start = (client) => Promise.all([client.acquire('a'), client.tryLock('b')]);
+  expect(await warningsOf(start, { close: { drain: 0 } })).toEqual(
+    like(/^LOCKD_WORK_UNFINISHED close\(\) has released "a", "b" after waiting 1000 ms.*force: true.*`drain`/),
+  );
+});
+
 test('`onReleaseError` replaces that warning', async () => {
   const onReleaseError = vi.fn<() => void>();
   expect(await warningsOf((client) => client.withLock('a', never), { connect: { onReleaseError } })).toEqual([]);
@@ -139,7 +146,11 @@ test.each<[string, Start, Settings?]>([
     },
   ],
   ['a release without a quorum', (client) => client.withLock('a', obey), { losesQuorum: true }],
-  ['a lock from acquire, without a drain', (client) => client.acquire('a'), { close: { drain: 0 } }],
+  [
+    'a lock from acquire that is released at its signal, without a drain',
+    (client) => client.acquire('a').then((lock) => obey(lock).then(() => lock.release())),
+    { close: { drain: 0 } },
+  ],
   [
     'work that `force` gives up',
     (client) => client.cronJob('a', KEY, () => client.once('b', KEY, obey)),

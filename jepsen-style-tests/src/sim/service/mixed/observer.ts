@@ -8,6 +8,7 @@ import {
   type Grant,
   type JobRun,
   jobOf,
+  MIN_ANSWER_MS,
   type Request,
   releaseTimeoutMsOf,
   type Wait,
@@ -76,6 +77,8 @@ export class Observer implements Witness {
   readonly #reentries = new Set<Request>();
   /** For each closing client, the latest time at which the drain of its `close()` ends. */
   readonly #drainEndsMs = new Map<Actor, number>();
+  /** For each closing client, the time before which `close()` takes no lock from its holder. */
+  readonly #holdersTimesMs = new Map<Actor, number>();
   /** For each closing client, how long an item of a batch may take. It is 0 after `force`, or a second `close()`. */
   readonly #marginsMs = new Map<Actor, number>();
   /** For each running job, the signals of enclosing locks that were read and had not aborted at its start. */
@@ -149,6 +152,13 @@ export class Observer implements Witness {
     if (nowMs > this.#dueMsOf(request) + ROUNDING_MS)
       throw new Violation('every wait settles', `${describe(request)} is answered after ${waitedMs} ms`);
     if (!(error instanceof LockdError)) return;
+    const prefixLength = request.actor.options.prefix?.length ?? 0;
+    const names = request.names.map((name) => `${name.slice(prefixLength).replace('web-locks:', '')}"`);
+    if (![...names, `${error.lockName}"`].some((name) => error.message.includes(name)))
+      throw new Violation('an error names its lock', `${describe(request)} gets: ${error.message}`);
+    const isOutage = error.code === 'LOCKD_WAIT_TIMEOUT' && error.cause !== undefined;
+    if (isOutage && !this.isDisturbed && waitedMs < MIN_ANSWER_MS - ROUNDING_MS)
+      throw new Violation('no undue refusal', `${describe(request)} reports an outage after ${waitedMs} ms`);
     if (error.code === 'LOCKD_WAIT_TIMEOUT' && waitedMs < (request.options.wait ?? 0) - ROUNDING_MS)
       throw new Violation('waits last', `${describe(request)} times out after ${waitedMs} ms`);
     const isReentry = request.options.reentrant === 'enclosing' && request.enclosing[0]?.lock?.held === true;
@@ -201,6 +211,23 @@ export class Observer implements Witness {
     const isLost = ({ signal }: Seen): boolean => signal?.aborted === true && !isClosedLoss(signal.reason);
     if (this.#aroundJobs.get(grant.request)?.some(isLost) === true) this.#orphanedJobs.add(grant.request);
     this.#checkItem(grant);
+    const isEarly = this.#parts.nowMs() < (this.#holdersTimesMs.get(grant.request.actor) ?? 0) - ROUNDING_MS;
+    if (isEarly && lossOf(grant)?.reason === 'client-closed')
+      throw new Violation('close() gives a holder time to finish', `${describe(grant.request)} has lost its lock`);
+  }
+
+  threw(grant: Grant): void {
+    const { request } = grant;
+    // A pending job delays the abort. So can an item of an enclosing tick.
+    const isNear = (job: Request): boolean =>
+      job.enclosing.includes(grant) || request.enclosing.some((each) => each.request === job);
+    if (!request.isTracked || request.isTerm || this.requests.some((each) => each.key !== undefined && isNear(each)))
+      return;
+    if (this.#seen.get(grant)?.signal?.aborted === false)
+      throw new Violation(
+        'work stops with its lock',
+        `${describe(request)} has thrown, and its signal has not aborted`,
+      );
   }
 
   /** Checks that `close()` has aborted no enclosing signal during a job that fits the margin. */
@@ -232,6 +259,8 @@ export class Observer implements Witness {
     const hasMargin = !isForced && !this.#marginsMs.has(actor);
     this.#marginsMs.set(actor, hasMargin ? Math.min(drainMs, releaseTimeoutMsOf(actor) / 2) : 0);
     const endsMs = this.#event(`${actor.name} closes with a drain of ${drainMs} ms`) + drainMs;
+    const holdersTimeMs = this.#holdersTimesMs.get(actor) ?? endsMs - drainMs + releaseTimeoutMsOf(actor) / 2;
+    this.#holdersTimesMs.set(actor, isForced ? 0 : holdersTimeMs);
     this.#drainEndsMs.set(actor, Math.min(endsMs, this.#drainEndsMs.get(actor) ?? endsMs));
   }
 

@@ -2,7 +2,16 @@
 import type { HeldLock, OnceResult, Tick, WebLock } from '@lockd/client';
 import type { RealOptions, RequestOptions } from './options.ts';
 import type { Step } from './program.ts';
-import { clusterName, type Grant, type JobRun, jobOf, type Request, type Scope, withSignal } from './scope.ts';
+import {
+  clusterName,
+  type Grant,
+  type JobRun,
+  jobOf,
+  MIN_ANSWER_MS,
+  type Request,
+  type Scope,
+  withSignal,
+} from './scope.ts';
 
 const DEFAULT_WAIT_MS = 30_000;
 const DEFAULT_REQUEST_TIMEOUT_MS = 10_000;
@@ -97,6 +106,7 @@ export async function underLock<Options extends RequestOptions, Result>(
   let isAnswered = false;
   let isSettled = false;
   let hasLostTerm = false;
+  let failed: Grant | undefined;
   const answer = (error?: unknown): void => {
     if (isAnswered) return;
     isAnswered = true;
@@ -138,6 +148,9 @@ export async function underLock<Options extends RequestOptions, Result>(
     }
     try {
       await (wanted.around?.(grant, run) ?? run(scope.jobs));
+    } catch (error) {
+      failed = grant;
+      throw error;
     } finally {
       hasLostTerm = request.isTerm && lock?.state === 'lost';
       if (hasLostTerm) stage.witness.campaigning?.(request, true);
@@ -157,6 +170,8 @@ export async function underLock<Options extends RequestOptions, Result>(
     return result;
   } catch (error) {
     answer(error);
+    // The call of a tick settles before the SDK has seen its error.
+    if (failed !== undefined && wanted.askedMs === undefined) stage.witness.threw?.(failed);
     throw error;
   } finally {
     isSettled = true;
@@ -283,7 +298,10 @@ function isDeadlockDetectable(
 
 function longestWaitMs({ actor }: Scope, { wait, steal, signal }: RequestOptions, { isEndless }: Wanted): number {
   const usualMs = isEndless === true ? Number.POSITIVE_INFINITY : DEFAULT_WAIT_MS + Number(steal ?? 0);
-  const waitMs = wait === 0 ? (actor.options.requestTimeout ?? DEFAULT_REQUEST_TIMEOUT_MS) : (wait ?? usualMs);
+  const waitMs =
+    wait === 0
+      ? (actor.options.requestTimeout ?? DEFAULT_REQUEST_TIMEOUT_MS)
+      : Math.max(wait ?? usualMs, MIN_ANSWER_MS);
   return Math.min(waitMs, signal ?? Number.POSITIVE_INFINITY);
 }
 

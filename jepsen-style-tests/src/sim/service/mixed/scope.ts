@@ -81,6 +81,8 @@ export interface Witness {
   upgraded?(grant: Grant, formerToken: number): void;
   /** Called when the steps under a lock have ended, just before the lock is released. */
   left(grant: Grant): void;
+  /** Called when a call has rejected after its function threw. */
+  threw?(grant: Grant): void;
   /** Called when a leader that has lost its term becomes a candidate again, and when its call settles. */
   campaigning?(request: Request, isCandidate: boolean): void;
   /** Called before and after a call for which the SDK takes a schedule's lock, such as `forgetSchedule`. */
@@ -145,6 +147,9 @@ export interface Scope {
   readonly jobs: readonly JobRun[];
   run(scope: Scope, steps: readonly Step[] | undefined): Promise<void>;
 }
+
+/** However short `wait` is, the cluster has this long to respond. */
+export const MIN_ANSWER_MS = 1000;
 
 /** The reason with which programs abort their own calls. */
 export const CANCELLED: Error = new Error('cancelled by the program');

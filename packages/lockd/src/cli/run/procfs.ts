@@ -13,6 +13,8 @@ export interface ProcessStat {
   readonly parent: number;
   readonly group: number;
   readonly session: number;
+  /** In clock ticks since the boot. It tells a process from a later one with the same ID. */
+  readonly startTime: number;
 }
 
 export async function processesOfProc(): Promise<readonly ProcessStat[]> {
@@ -36,9 +38,9 @@ export function processOfProc(pid: number): ProcessStat | undefined {
 }
 
 function parseStat(text: string): ProcessStat | undefined {
-  const match = /^(\d+) \((.*)\) (\S+) (\d+) (\d+) (\d+) /s.exec(text);
+  const match = /^(\d+) \((.*)\) (\S+) (\d+) (\d+) (\d+)(?: \S+){15} (\d+) /s.exec(text);
   if (match === null) return undefined;
-  const [, pid, command = '', state = '', parent, group, session] = match;
+  const [, pid, command = '', state = '', parent, group, session, startTime] = match;
   return {
     pid: Number(pid),
     command,
@@ -46,5 +48,6 @@ function parseStat(text: string): ProcessStat | undefined {
     parent: Number(parent),
     group: Number(group),
     session: Number(session),
+    startTime: Number(startTime),
   };
 }

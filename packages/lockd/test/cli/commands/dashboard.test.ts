@@ -218,6 +218,7 @@ describe('lockd dashboard', () => {
     expect(await withToken.first()).toContain('LOCKD_UNAUTHORIZED');
     command.child.kill('SIGINT');
     expect([await command.ended(), command.stderr]).toEqual([0, '']);
+    await client.close({ force: true });
   });
 
   test('lockd dashboard exits with the cause if no node responds, or its listen port is in use or invalid', {

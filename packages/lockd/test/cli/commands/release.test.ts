@@ -11,7 +11,7 @@ import { TestNodes } from '../../support/nodes.ts';
 let cluster: TestNodes | undefined;
 const clients: LockClient[] = [];
 afterEach(async () => {
-  await Promise.all(clients.splice(0).map((client) => client.close()));
+  await Promise.all(clients.splice(0).map((client) => client.close({ force: true })));
   await cluster?.stop();
 });
 

@@ -41,4 +41,5 @@ test('lockd why suggests the prefixed names of an unused name, as far as the cre
 
   await client.acquire('report');
   expect((await why('report')).stdout).not.toContain('Did you mean');
+  await client.close({ force: true });
 });

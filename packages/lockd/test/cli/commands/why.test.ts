@@ -102,7 +102,7 @@ describe('lockd why and ls on a running cluster', () => {
   let client: LockClient | undefined;
   afterEach(async () => {
     vi.restoreAllMocks();
-    await client?.close();
+    await client?.close({ force: true });
     await cluster?.stop();
   });
 

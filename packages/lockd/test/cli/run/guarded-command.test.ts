@@ -72,12 +72,34 @@ describe.runIf(process.platform === 'linux')("a script's step under timeout(1)",
   }
 
   test('is killed when the lock is lost, unlike a daemon', async () => {
-    const { script, loss, ended, step } = await guard('setsid ./worker daemon & timeout 1h ./worker step :');
+    const { script, loss, ended, step } = await guard('setsid -f ./worker daemon; timeout 1h ./worker step :');
     await script.pidOf('daemon');
     loss.abort(new Error('lock "x" is lost'));
     expect([(await ended).exitCode, isAlive(step)]).toEqual([75, false]);
     expect(said).toBe('lockd: lock "x" is lost. Killing the command.\n');
     await script.finish('daemon');
+  });
+
+  // Like `su -c`, which needs root, this waits for a child in a new session.
+  const IN_NEW_SESSION = 'setsid --fork --wait';
+
+  test('is killed when the lock is lost, also two Unix sessions away', async () => {
+    const { loss, ended, step } = await guard(`${IN_NEW_SESSION} ${IN_NEW_SESSION} timeout 1h ./worker step :`);
+    loss.abort(new Error('lock "x" is lost'));
+    expect([(await ended).exitCode, isAlive(step)]).toEqual([75, false]);
+  });
+
+  test('gets SIGTERM in another Unix session, although the cancellation has ended its parent', async () => {
+    const { script, ended, step } = await guard(`${IN_NEW_SESSION} ./worker step`);
+    process.emit('SIGTERM', 'SIGTERM');
+    expect([(await ended).exitCode, script.log, isAlive(step)]).toEqual([143, ['step TERM'], false]);
+  });
+
+  test('survives a normal end in another Unix session', async () => {
+    const { script, ended } = await guard('trap "exit 0" USR1; setsid ./worker step & wait');
+    process.emit('SIGUSR1', 'SIGUSR1');
+    expect([(await ended).exitCode, said]).toEqual([0, '']);
+    await script.finish('step');
   });
 
   test('gets SIGTERM when no node responds', async () => {

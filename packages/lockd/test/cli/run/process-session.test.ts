@@ -6,7 +6,7 @@ import { realClock } from '../../../src/support/clock.ts';
 vi.mock('../../../src/cli/run/procfs.ts');
 
 function row(pid: number, parent: number, more: Partial<ProcessStat> = {}): ProcessStat {
-  return { pid, parent, group: pid, session: 10, state: 'S', command: 'sh', ...more };
+  return { pid, parent, group: pid, session: 10, state: 'S', command: 'sh', startTime: 1, ...more };
 }
 
 const LEADER = row(10, process.pid);
@@ -34,8 +34,19 @@ function sessionOf(leader: ProcessStat, ...listings: ProcessStat[][]): ProcessSe
 }
 
 test('kill reaches a group that was created during the search, but no other session', async () => {
-  await sessionOf(LEADER, [row(11, 10), row(20, 10, { session: 20 })], [row(12, 11)]).kill();
-  expect(events).toEqual(['SIGKILL 10', 'SIGKILL 11', 'SIGKILL 12']);
+  await sessionOf(LEADER, [LEADER, row(11, 10), row(20, 1, { session: 20 })], [row(12, 11)]).kill();
+  expect(events).toEqual(['SIGSTOP 10', 'SIGSTOP 11', 'SIGSTOP 12', 'SIGKILL 12', 'SIGKILL 11', 'SIGKILL 10']);
+});
+
+test.each([
+  ['is reached after the death of its parent', [row(20, 1, { session: 20 })], ['SIGTERM 20']],
+  ['is reached after the exit of its first process', [row(21, 1, { session: 20 })], ['SIGTERM 21']],
+  ['is not mistaken for a later one with its ID', [row(20, 1, { session: 20, startTime: 2 })], []],
+])('the session of a child %s', async (_, later, expected) => {
+  const session = sessionOf(LEADER, [LEADER, row(20, 10, { session: 20 })], later);
+  await session.findOffshoots();
+  await session.terminateOthers();
+  expect(events).toEqual(expected);
 });
 
 test.each([
@@ -78,5 +89,5 @@ test('kill reaches all groups after the command has exited', async () => {
   const session = sessionOf(LEADER, [row(11, 1)]);
   session.commandExited();
   await session.kill();
-  expect(events).toEqual(['SIGKILL 10', 'SIGKILL 11']);
+  expect(events).toEqual(['SIGSTOP 10', 'SIGSTOP 11', 'SIGKILL 11', 'SIGKILL 10']);
 });

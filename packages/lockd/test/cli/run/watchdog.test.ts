@@ -8,10 +8,11 @@ import type { HeldLock } from '@lockd/client';
 import { until } from '@lockd/testkit';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ProcessSession } from '../../../src/cli/run/process-session.ts';
-import { processesOfProc } from '../../../src/cli/run/procfs.ts';
+import { processesOfProc, processOfProc } from '../../../src/cli/run/procfs.ts';
 import { Watchdog } from '../../../src/cli/run/watchdog.ts';
 import { realClock } from '../../../src/support/clock.ts';
 import { isAlive, readIfThere } from './processes.ts';
+import { Script } from './script.ts';
 
 let directory: string;
 beforeEach(() => {
@@ -20,10 +21,10 @@ beforeEach(() => {
 });
 
 /** Guards a real process. The lock is safe for 600 s, until `update` is called. */
-async function guard(program: string) {
+async function guard(program: string, [command, ...args]: readonly string[] = ['/bin/sleep', '600']) {
   const lock = { remaining: 600_000 };
   const after = vi.spyOn(realClock, 'after').mockReturnValue(() => {});
-  const target = spawn('/bin/sleep', ['600'], { detached: true, stdio: 'ignore' });
+  const target = spawn(command as string, args, { detached: true, stdio: 'ignore' });
   const session = new ProcessSession(target.pid as number);
   const onSpawn = vi.fn<(message: unknown) => void>();
   subscribe('child_process', onSpawn);
@@ -45,7 +46,7 @@ async function guard(program: string) {
     target.kill('SIGUSR1');
     return (await exit)[1] === 'SIGUSR1';
   };
-  return { lock, watchdog, update, target, shell, exit, isSpared };
+  return { lock, watchdog, session, update, target, shell, exit, isSpared };
 }
 
 const hasEnded = ({ exitCode, signalCode }: ChildProcess): boolean => (exitCode ?? signalCode) !== null;
@@ -92,6 +93,38 @@ while [ -e "${pidFile}" ] && [ ! -e "${endFile}" ]; do /bin/sleep 0.05; done`;
     expect(await isSpared()).toBe(true);
   });
 
+  describe.each(['frozen', 'killed'])('if lockd run is %s', (fate) => {
+    async function endOf({ update, shell }: Awaited<ReturnType<typeof guard>>): Promise<void> {
+      if (fate === 'frozen') update(1);
+      else shell.stdin?.end();
+      await until('the watchdog to end', () => hasEnded(shell));
+    }
+
+    test('stops a step that is two Unix sessions away, but no daemon', { tags: 'thorough' }, async () => {
+      const script = new Script('setsid -f ./worker daemon; setsid -f -w setsid -f -w ./worker step');
+      const guarded = await guard(sh, script.command);
+      const [step] = [await script.pidOf('step'), await script.pidOf('daemon')];
+      await endOf(guarded);
+      await until('the step to end', () => !isAlive(step));
+      await script.finish('daemon');
+    });
+
+    test('stops a step whose parent a cancellation has ended, but no later session', { tags: 'thorough' }, async () => {
+      const script = new Script('setsid -f ./worker daemon; setsid -f -w ./worker step');
+      const guarded = await guard(sh, script.command);
+      const [step, daemon] = [await script.pidOf('step'), await script.pidOf('daemon')];
+      const startOf = (pid: number): number => processOfProc(pid)?.startTime as number;
+      guarded.watchdog.guardOffshoots(
+        new Map([step, daemon].map((pid) => [pid, startOf(pid) - Number(pid === daemon)])),
+      );
+      guarded.session.group.signal('SIGTERM');
+      await guarded.exit;
+      await endOf(guarded);
+      await until('the step to end', () => !isAlive(step));
+      await script.finish('daemon');
+    });
+  });
+
   test('keeps the last deadline of many that arrive at once', async () => {
     const { update, target } = await guard(sh);
     for (let count = 0; count < 100; count++) update(600_000);
@@ -135,7 +168,8 @@ while [ -e "${pidFile}" ] && [ ! -e "${endFile}" ]; do /bin/sleep 0.05; done`;
     update(600_000);
     update(1);
     await until('the watchdog to end', () => hasEnded(shell));
-    expect(new Set(readIfThere(log)?.split('\n'))).toEqual(new Set([`-TERM -${shell.pid}`, `-KILL -${target.pid}`]));
+    const expected = [`-TERM -${shell.pid}`, `-STOP -${target.pid}`, `-KILL -${target.pid}`];
+    expect(new Set(readIfThere(log)?.split('\n'))).toEqual(new Set(expected));
   });
 });
 

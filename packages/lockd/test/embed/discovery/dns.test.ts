@@ -30,13 +30,24 @@ describe.runIf(process.platform === 'linux')('one DNS name for all nodes', () =>
   test('a client resolves a dns:NAME endpoint again when the node has moved, and keeps its session', async () => {
     server.records.set('locks.test', ['127.0.0.4', '127.0.0.2']);
     const client = await connect({ endpoints: [`dns:locks.test:${port}`], secret });
-    cleanups.push(() => client.close());
+    cleanups.push(() => client.close({ force: true }));
     const lock = await client.acquire('name');
     await nodes.stopNode('n1');
     await nodes.startNode('n1', { listenClient: { host: '127.0.0.3', port } });
     server.records.set('locks.test', ['127.0.0.3']);
     expect((await client.inspect('name')).holders).toMatchObject([{ token: lock.token }]);
     expect(lock.held).toBe(true);
+  });
+
+  test('dns:NAME resolves as the system does, although the name servers of Node.js differ from the system’s', async () => {
+    server.records.set('locks.test', ['127.0.0.2']);
+    // Node.js keeps the list that it has read at its start.
+    vi.spyOn(dns, 'getServers').mockReturnValue(['127.0.0.9']);
+    vi.spyOn(dns.promises, 'resolve4').mockRejectedValue(new Error('a retired name server'));
+    vi.spyOn(dns.promises, 'resolve6').mockRejectedValue(new Error('a retired name server'));
+    const client = await connect({ endpoints: [`dns:locks.test:${port}`], secret });
+    cleanups.push(() => client.close());
+    expect(await client.withLock('name', () => 'ran')).toBe('ran');
   });
 
   test('the CLI accepts dns:NAME for --endpoints and --peers, and reports a name that does not resolve', {
@@ -65,7 +76,7 @@ describe.runIf(process.platform === 'linux')('one DNS name for all nodes', () =>
       void setImmediate(callback, null, found);
     vi.spyOn(dns, 'lookup').mockImplementation(lookup as never);
     const client = await connect({ endpoints: [`locks.test:${port}`], secret });
-    cleanups.push(() => client.close());
+    cleanups.push(() => client.close({ force: true }));
     expect(await client.tryAcquire('name')).toMatchObject({ ok: true });
   });
 });

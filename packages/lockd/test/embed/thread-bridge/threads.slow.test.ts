@@ -87,7 +87,7 @@ describe('a node in a worker thread (built package)', { timeout: 240_000 }, () =
       [{ ...other, listenClient: configuration.listenClient }, 'listen', /in use/],
       [{ ...other, dataDir: configuration.dataDir }, 'data-directory', /another node in this process/],
       [{ ...other, name: 'n2' }, 'configuration', /n2 is not one of n1/],
-      [{ ...other, onReady: () => undefined }, 'configuration', /could not be cloned/],
+      [{ ...other, listenPeer: new Proxy(other.listenPeer, {}) }, 'configuration', /could not be cloned/],
     ];
     for (const [attempt, code, message] of attempts) {
       await expect(createNode(attempt as NodeConfiguration)).rejects.toMatchObject({

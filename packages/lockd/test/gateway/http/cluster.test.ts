@@ -56,7 +56,7 @@ test('a lock acquired over HTTP and its wait queue survive when the leader stops
 test('HTTP clients and SDK clients share the same locks, wait queues and fencing tokens', async () => {
   const { nodes, http } = await start(1);
   const client = await connect({ endpoints: [(await nodes.leader()).clientUrl] });
-  onTestFinished(() => client.close());
+  onTestFinished(() => client.close({ force: true }));
   const lock = await client.acquire('a', { metadata: { job: 'sdk' } });
   expect((await http.acquire('a', 'k')).body['holder']).toMatchObject({
     token: `${lock.token}`,

@@ -3,7 +3,7 @@
  */
 
 import { writeSync } from 'node:fs';
-import { notifyOfWarning } from '@lockd/client/internal';
+import { logWarning } from '@lockd/client/internal';
 import { type WarningCode } from '@lockd/client/protocol';
 import { atExit } from '../../../support/at-exit.ts';
 
@@ -26,7 +26,7 @@ export function warnAtExit(isVoteAbandoned: () => boolean): () => void {
 
 function onExit(): void {
   if (![...checks].some((check) => check())) return;
-  notifyOfWarning(CODE, MESSAGE);
+  if (logWarning(CODE, MESSAGE)) return;
   if (Reflect.get(process, 'noProcessWarnings') === true || process.env['NODE_NO_WARNINGS'] === '1') return;
   const flags = [...process.execArgv, process.env['NODE_OPTIONS']].join(' ');
   if (new RegExp(`--disable-warning[= ]+"?(?:${CODE}|LockdWarning)\\b`).test(flags)) return;

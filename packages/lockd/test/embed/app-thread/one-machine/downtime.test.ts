@@ -33,7 +33,7 @@ test("with peers: 'this-machine', the first tryLock() after a killed script's se
   const expiredMs = machine.uptimeMs() + 4600 + 5 * machine.uptimeResolutionMs;
   await until('the TTL to pass', () => machine.uptimeMs() > expiredMs);
   const locks = await embed(options);
-  onTestFinished(() => locks.close());
+  onTestFinished(() => locks.close({ force: true }));
   expect(await locks.tryLock('job')).toMatchObject({ name: 'job' });
 });
 

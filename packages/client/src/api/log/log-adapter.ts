@@ -1,7 +1,8 @@
 /** Adapts the loggers that satisfy the type `Logger`, but would lose fields if they were called that way. */
-import { Console } from 'node:console';
-import { type LogFields, type Logger, type LogLevel, loggerOf, withoutCollisions } from './log.ts';
+import { nodeModule } from '../../time/node-module.ts';
+import { type LogFields, type Logger, type LogLevel, loggerOf, withoutCollisions } from './logger.ts';
 
+const Console = nodeModule<{ readonly Console: abstract new () => unknown }>('node:console')?.Console;
 const PINO_SERIALIZERS = Symbol.for('pino.serializers');
 const PINO_HOOKS = Symbol.for('pino.hooks');
 /** The keys that pino, winston and their usual formats write themselves. */
@@ -34,7 +35,7 @@ export function adaptLogger(given: Logger): Logger {
 function conventionOf(log: LibraryLogger): Arguments | undefined {
   if (typeof log[PINO_SERIALIZERS] === 'object') return forPino;
   if (typeof log.transports === 'object' && typeof log.exceptions === 'object') return forWinston;
-  return log instanceof Console ? forConsole : undefined;
+  return Console !== undefined && log instanceof Console ? forConsole : undefined;
 }
 
 const forPino: Arguments = (log, message, fields) => {
