@@ -75,7 +75,16 @@ export class Instance {
     const peers = { type: 'dns', name: 'shop' } as const;
     const unset = { secrets: [], advertise: undefined, log: undefined };
     const node = { failureDomain: undefined, minVoters: undefined };
-    const settings = { ...unset, peers, node, dataDir: '/', isDataDirGiven: true, host: this.host, port: PORT };
+    const settings = {
+      ...unset,
+      peers,
+      node,
+      dataDir: '/',
+      isDataDirGiven: true,
+      isPortGiven: true,
+      host: this.host,
+      port: PORT,
+    };
     const clustered = await Clustered.start(settings, peers, this.#machine());
     const { transport } = clustered.target;
     const call = { name: 'embed', embedding: transport[EMBEDDING] };

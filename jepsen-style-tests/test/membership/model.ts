@@ -191,7 +191,7 @@ export class Model {
       leader: leader.name,
       ledMs: isLeaderNew ? 0 : HANDOVER_MS,
       wasFull,
-      keepsVoters: this.#rollout.minVoters === 3,
+      minVoters: this.#rollout.minVoters,
       applicants: instances.filter(({ role }) => role === 'applicant').map((each) => this.#applicantOf(each)),
       members: instances.filter(isMember).map(({ name, role, silence, wait, isNew }) => ({
         name,

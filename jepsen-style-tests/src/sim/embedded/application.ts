@@ -143,6 +143,7 @@ export class Application {
       peers,
       dataDir: '/',
       isDataDirGiven: true,
+      isPortGiven: true,
       host: listed && advertise === undefined ? undefined : host,
       advertise: advertise === undefined ? undefined : { host: advertise, port: PORT },
       port: PORT,

@@ -84,6 +84,7 @@ export const BOOT_SCENARIOS: Readonly<Record<string, Scenario>> = {
     async run(fleet) {
       const { chance, clusterId: replaces } = fleet;
       // With one instance, the backup does not know the learner.
+      await fleet.scaleTo(1);
       await fleet.scaleTo(chance.between(1, 2));
       const [voter] = fleet.voters as [Pod];
       await fleet.expectGrants([voter]);

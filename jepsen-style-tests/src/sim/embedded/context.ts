@@ -37,7 +37,7 @@ export interface PodSetup {
   readonly volume: Volume;
   /** The `failureDomain` option of `embed()`. */
   readonly domain?: string | undefined;
-  readonly minVoters?: 3 | undefined;
+  readonly minVoters?: 1 | 3 | undefined;
   /** The highest cluster level that the instance's version supports. Default: the latest. */
   readonly level?: number | undefined;
   /** Needs `peers`. */

@@ -70,6 +70,8 @@ export class Fleet {
   reusesAddresses = true;
   /** The option of new instances. */
   minVoters: PodSetup['minVoters'];
+  /** False for pods, which shrink their cluster at once. */
+  protected readonly keepsStoppedVoter: boolean = true;
   /** The version of new instances. */
   level: PodSetup['level'];
   #freeHosts: string[] = [];
@@ -187,7 +189,12 @@ export class Fleet {
     const { grants } = witness;
     await this.until('the cluster to heal', limitMs, () => {
       const { voters = [], outgoing = [] } = judge.newest?.configuration ?? {};
-      const isComplete = voters.length === (this.pods.length < 3 ? 1 : 3) && this.voters.length === voters.length;
+      // Two instances keep the vote of a third that has stopped, because it may be restarting.
+      const awaitsRestart =
+        this.keepsStoppedVoter && this.minVoters === undefined && this.pods.length === 2 && voters.length === 3;
+      const isComplete = awaitsRestart
+        ? this.voters.length === 2
+        : voters.length === (this.pods.length < 3 ? 1 : 3) && this.voters.length === voters.length;
       if (!isComplete || outgoing.length > 0 || witness.grants === grants) return false;
       const isSpread = [zoneOf, ({ domain, host }: Pod) => domain ?? host].every(
         (placeOf) =>
@@ -195,7 +202,7 @@ export class Fleet {
       );
       return isSpread && this.pods.every((pod) => pod.isReadyIn(this.clusterId));
     });
-    judge.mayShrink = false;
+    judge.mayShrink = this.voters.length === 2;
   }
 
   /** Waits until each process of these instances has got a lock. */

@@ -1,4 +1,5 @@
 /** Scenarios for orderly stops: with `minVoters: 3`, and with the logs that leavers keep. */
+import { timing } from 'lockd/simulator';
 import { expectThat, Violation } from '../world/violation.ts';
 import type { Fleet, Scenario } from './fleet.ts';
 import { SHORT_PAUSE_MS } from './operator.ts';
@@ -67,6 +68,16 @@ export function withOption(run: Scenario['run']): Scenario['run'] {
     await run(fleet);
     await fleet.heal();
     judge.keepsVoters = false;
+    await deployOption(fleet, undefined);
+  };
+}
+
+/** Runs a scenario with `minVoters: 1`, with which the stop of one of three voters shrinks the cluster at once. */
+export function shrinkingAtOnce(run: Scenario['run']): Scenario['run'] {
+  return async (fleet) => {
+    await deployOption(fleet, 1);
+    await run(fleet);
+    await fleet.heal();
     await deployOption(fleet, undefined);
   };
 }
@@ -156,6 +167,39 @@ async function deployQuickly(fleet: Fleet): Promise<void> {
 }
 
 export const RESTART_SCENARIOS: Readonly<Record<string, Scenario>> = {
+  'a machine is lost while another restarts': {
+    instances: 3,
+    weight: 2,
+    mayLoseLocks: true,
+    async run(fleet) {
+      const { chance, context } = fleet;
+      const records = new Records(fleet);
+      const [restarting, lost, staying] = chance.sample(fleet.pods, 3) as [Pod, Pod, Pod];
+      context.judge.keepsVoters = true;
+      await fleet.terminate([restarting]);
+      await records.add(staying);
+      await fleet.pass(chance.between(0, 20_000));
+      lost.kill();
+      boot(fleet, restarting);
+      await fleet.pass(1000);
+      await fleet.expectGrants(fleet.pods);
+      await records.expectAllAt(chance.pick(fleet.pods));
+      fleet.start();
+      await fleet.heal();
+      context.judge.keepsVoters = false;
+    },
+  },
+
+  'three instances become two': {
+    instances: 3,
+    async run(fleet) {
+      await fleet.terminate(fleet.chance.sample(fleet.pods, 1));
+      await fleet.pass(timing.RESTART_MS - 10_000);
+      expectThat(fleet.voters.length === 2, 'the voter that has stopped keeps its vote for the time of a restart');
+      await fleet.until('a single voter', 20_000, () => fleet.voters.length === 1);
+    },
+  },
+
   'minVoters: one of three machines is lost': {
     instances: 3,
     weight: 4,

@@ -1,6 +1,7 @@
 import { expectThat } from '../world/violation.ts';
 import type { Fleet, Scenario } from './fleet.ts';
 import type { Pod } from './pod.ts';
+import { shrinkingAtOnce } from './restarts.ts';
 
 /**
  * A rollout counts as stalled if a new instance is not ready within this time. A healthy instance needs less, even with
@@ -129,11 +130,11 @@ export const ROLLOUT_SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   'the disk of the only voter fills up': {
     instances: 2,
-    async run(fleet) {
+    run: shrinkingAtOnce(async (fleet) => {
       const [pod] = fleet.voters as [Pod];
       pod.volume.isFull = true;
       await fleet.until('its vote to move', 20_000, () => fleet.voters.length === 1 && !fleet.voters.includes(pod));
       pod.volume.isFull = false;
-    },
+    }),
   },
 };

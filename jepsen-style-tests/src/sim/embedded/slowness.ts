@@ -2,6 +2,7 @@
 import { expectThat } from '../world/violation.ts';
 import type { Fleet, Scenario } from './fleet.ts';
 import type { Pod } from './pod.ts';
+import { shrinkingAtOnce } from './restarts.ts';
 
 export const SLOWNESS_SCENARIOS: Readonly<Record<string, Scenario>> = {
   'every write is slow': {
@@ -63,7 +64,7 @@ export const SLOWNESS_SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   'a voter leaves while the leader stalls': {
     instances: 3,
-    async run(fleet) {
+    run: shrinkingAtOnce(async (fleet) => {
       const leader = leaderOf(fleet);
       const [leaving, staying] = fleet.chance.sample(
         fleet.pods.filter((pod) => pod !== leader),
@@ -77,7 +78,7 @@ export const SLOWNESS_SCENARIOS: Readonly<Record<string, Scenario>> = {
       await fleet.expectGrants([staying]);
       disk?.releaseSyncs();
       fleet.start();
-    },
+    }),
   },
 
   'the voters stall, and a learner dies meanwhile': {

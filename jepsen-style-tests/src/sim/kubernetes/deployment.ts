@@ -14,6 +14,7 @@ export const MACHINES: readonly string[] = ['m1', 'm2', 'm3'];
  * lockd cluster without a human operator.
  */
 export class Deployment extends Fleet {
+  protected override readonly keepsStoppedVoter: boolean = false;
   readonly api: ApiServer;
   /** Machines that cannot reach the API. */
   readonly offline: Set<string> = new Set();

@@ -14,6 +14,8 @@ const HOST = 'operator';
 /** The interval of `member promote --wait`. */
 const REPEAT_MS = 200;
 const LOOK_MS = 50;
+/** Time for the other members to see a restarted one's flags. */
+const RESTART_MS = 1000;
 /** The CLI's timeout for an admin request. */
 const ANSWER_US = 20 * SECOND_US;
 /** A step that takes this long makes the operator look for a remedy in the manual. */
@@ -123,10 +125,28 @@ export class Operator {
       const answer = await this.#send(machine, op, request);
       if (this.#isInterrupted) break;
       if (answer === undefined) request = { ...args, repeated: true };
-      else if (answer.ok || answer.reason !== 'no-leader') return answer;
+      else if (answer.ok || answer.reason !== 'no-leader') {
+        if (!answer.ok && answer.reason === 'bootstrap-risk') await this.#restartWithJoin(answer.message);
+        return answer;
+      }
     }
     this.#isInterrupted = false;
     return undefined;
+  }
+
+  /** Restarts the first member that a refusal names, as the refusal advises. */
+  async #restartWithJoin(message: string): Promise<void> {
+    const { site, counters } = this.#context;
+    const names = /Restart (.*) with --join/.exec(message)?.[1]?.split(', ') ?? [];
+    const machine = site.present.find(({ name, service }) => names.includes(name) && service !== undefined);
+    site.dropInitialCluster();
+    if (machine === undefined) return;
+    counters.add('restarted with --join');
+    machine.terminate();
+    const { service } = machine;
+    while (machine.service === service) await this.sleep(LOOK_MS);
+    machine.start();
+    await this.sleep(RESTART_MS);
   }
 
   async #send(machine: Machine, op: string, args: Readonly<Record<string, unknown>>): Promise<AdminAnswer | undefined> {

@@ -7,6 +7,7 @@ import type { SocketOptions, TlsOptions } from '../connection/websocket-transpor
 import { addressFailure, LIMITS, oneAtATime, tidyPem, tlsProblem, upgradeProblem } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import { directWebSocket } from './direct.ts';
+import { withVerification } from './verification.ts';
 
 interface Options extends ClientOptions {
   readonly closeTimeout?: number;
@@ -174,7 +175,7 @@ function reasonOf(error: NodeJS.ErrnoException, endpoint: string, tls: TlsOption
 
 /** Calls each getter once. */
 function tidyTls({ ca, cert, key, ...others }: TlsOptions): ClientOptions {
-  return { ...others, ca: tidied(ca), cert: tidied(cert), key: tidied(key) } as ClientOptions;
+  return withVerification({ ...others, ca: tidied(ca), cert: tidied(cert), key: tidied(key) }) as ClientOptions;
 }
 
 /**

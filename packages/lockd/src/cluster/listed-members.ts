@@ -3,6 +3,7 @@ import type { MemberAddress } from '@lockd/raft/node';
 import type { PeerHello } from '../peers/handshake.ts';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
+import type { SplitBrainGuard } from '../peers/split-brain-guard.ts';
 import type { AutopilotDependencies, Roster } from './autopilot.ts';
 import type { ListedView, MemberView } from './autopilot-policy.ts';
 import { FAILED_AFTER_MS, INQUIRY_INTERVAL_MS, INQUIRY_VALID_MS } from './timing.ts';
@@ -12,6 +13,7 @@ export interface ListedMembersDependencies extends Pick<AutopilotDependencies, '
   readonly initialCluster: readonly NodeId[];
   readonly transport: Pick<PeerTransport, 'inquire' | 'isConnected' | 'initialClusterOf' | 'lastVersionOf'>;
   readonly addresses: Pick<PeerAddresses, 'peerAddressOf'>;
+  readonly guard: Pick<SplitBrainGuard, 'bootstrapWarning'>;
 }
 
 /** Finds the members of a standalone cluster that have returned with an empty data directory, for `--autopilot`. */
@@ -36,7 +38,7 @@ export class ListedMembers implements Roster {
   }
 
   view(members: readonly MemberView[]): ListedView {
-    const { self, clock, driver, transport, initialCluster } = this.#dependencies;
+    const { self, clock, driver, transport, initialCluster, guard } = this.#dependencies;
     const nowMs = clock.nowMs();
     const announced = members.flatMap(({ name }) => transport.initialClusterOf(name) as readonly NodeId[]);
     const listed = [...new Set([...initialCluster, ...announced])];
@@ -57,7 +59,8 @@ export class ListedMembers implements Roster {
     const isEnabled = members.every(
       ({ name }) => name === self || empty.includes(name) || transport.lastVersionOf(name)?.hasAutopilot === true,
     );
-    return { mode: 'listed', members, listed, empty, isEnabled };
+    const risksBootstrap = (voters: readonly NodeId[]): boolean => guard.bootstrapWarning(voters) !== undefined;
+    return { mode: 'listed', members, listed, empty, isEnabled, risksBootstrap };
   }
 
   addressOf(name: NodeId): MemberAddress | undefined {

@@ -12,6 +12,7 @@ import { PEER_LIMITS } from '../peers/limits.ts';
 import { PeerLog } from '../peers/peer-log.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import type { Pem } from '../security/certificates.ts';
+import { answerChallenge, type HostedDirectory } from '../storage/host-proof.ts';
 import type { Clock } from '../support/clock.ts';
 import { isListening } from '../support/listening.ts';
 import type { Logger } from '../support/log.ts';
@@ -30,6 +31,8 @@ interface Listening {
   readonly served: Served;
   /** Undefined if the port has no TLS. */
   readonly pem: Pem | SecretTls | undefined;
+  /** Set for the host of `'this-machine'`. */
+  readonly hosted?: HostedDirectory | undefined;
   readonly log: Logger;
   readonly clock: Clock;
 }
@@ -77,7 +80,7 @@ const PUBLIC_PATHS = /^\/(?:livez|readyz|metrics)(?:\?|$)/;
  */
 export function listenForClients(
   configuration: PolicySettings & Pick<NodeConfiguration, 'listenClient'>,
-  { served, pem, log, clock }: Listening,
+  { served, pem, hosted, log, clock }: Listening,
   otherProtocol?: string,
 ): Promise<Listener> {
   const { listenClient, secret } = configuration;
@@ -95,6 +98,7 @@ export function listenForClients(
     chooseProtocol: (offered) => [...offered].find((name) => codecFor(name) !== undefined || name === otherProtocol),
     onSocket: (socket, sender) => served.acceptClient(socket, socket.protocol, policy.arrivalOf(sender)),
     onRequest: (request, response, sender) => {
+      if (hosted !== undefined && answerChallenge(hosted, request, response)) return;
       const { url = '', method } = request;
       if (served.httpApi !== undefined && url.startsWith('/v1/')) {
         served.httpApi.accept(request, response, policy.httpArrivalOf(sender, method));
@@ -113,14 +117,14 @@ const PEERS_ONLY = 'this is the peer port; clients must use the client port';
 
 /** Opens the peer port. Rejects with a `ListenError`. */
 export function listenForPeers(
-  { listenPeer, secret }: Pick<NodeConfiguration, 'listenPeer' | 'secret'>,
+  { listenPeer }: Pick<NodeConfiguration, 'listenPeer'>,
   { served, pem, log, clock }: Listening,
 ): Promise<Listener> {
   return Listener.open({
     address: listenPeer,
     ...boundOf(connectionShares(openFilesLimit()).peers, log, clock),
     tls:
-      pem === undefined ? undefined : { pem, isCertificateNeeded: true, onFailure: tlsLog(log, secret !== undefined) },
+      pem === undefined ? undefined : { pem, isCertificateNeeded: true, onFailure: tlsLog(log, 'servername' in pem) },
     what: 'peers',
     maxPayloadBytes: PEER_LIMITS.maxFrameBytes,
     onSocket: (socket, { origin }) => {

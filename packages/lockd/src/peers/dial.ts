@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import { tlsFailureOf } from '@lockd/client/internal';
-import { directSocket, directWebSocket, type SecretTls } from '@lockd/client/node';
+import { directSocket, directWebSocket, type SecretTls, withVerification } from '@lockd/client/node';
 import { oneAtATime, tlsProblem } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
 import { hostPortProblem, splitHostPort } from '../config/addresses.ts';
@@ -9,7 +9,8 @@ import type { Pem } from '../security/certificates.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { PEER_LIMITS } from './limits.ts';
 
-const ALL_OR_NONE = 'start all nodes with --peer-tls-cert, or none';
+const ALL_OR_NONE =
+  'start all nodes with the same kind of peer TLS (--secret, --peer-secret or --peer-tls-cert), or none';
 const systemLookup: LookupFunction = lookup;
 export const queuedLookup: LookupFunction = oneAtATime(systemLookup);
 
@@ -24,7 +25,7 @@ export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
   if (problem !== undefined) throw new SyntaxError(problem);
   const url = `${pem === undefined ? 'ws' : 'wss'}://${address}/`;
   const options = {
-    ...pem,
+    ...withVerification(pem),
     perMessageDeflate: false,
     maxPayload: PEER_LIMITS.maxFrameBytes,
     handshakeTimeout: PEER_LIMITS.handshakeTimeoutMs,

@@ -3,7 +3,17 @@
  * changing the file `heartbeat`, and no other process opens the log meanwhile. This misses a paused host, so no
  * guarantee depends on it.
  */
-import { closeSync, constants, fchmodSync, openSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  fchmodSync,
+  fchownSync,
+  openSync,
+  readFileSync,
+  statSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { StorageError } from '@lockd/raft/system';
 import { type Clock, sleep } from '../support/clock.ts';
@@ -17,6 +27,7 @@ const SILENCE_MS = 3000;
 const CONTEST_MS = 1000;
 /** All beats have one length, so that neither a cached file size nor a full disk affects them. */
 const COUNT_DIGITS = 12;
+const PRIVATE = 0o600;
 
 export interface HeartbeatFile {
   /** Returns undefined if there is no file, and an empty string if it is unreadable. */
@@ -117,9 +128,11 @@ export function guardFile(dataDir: string, name: string): HeartbeatFile {
       }
     },
     write(text, mode) {
-      const file = openSync(path, mode === 'create' ? 'wx' : constants.O_WRONLY | constants.O_CREAT);
+      // Root must not follow a link of the directory's owner.
+      const overwrite = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW;
+      const file = openSync(path, mode === 'create' ? 'wx' : overwrite, PRIVATE);
       try {
-        shareWithOwner(file);
+        giveToOwner(file, dataDir);
         writeFileSync(file, text);
       } finally {
         closeSync(file);
@@ -135,12 +148,15 @@ export function guardFile(dataDir: string, name: string): HeartbeatFile {
   };
 }
 
-/** Root may host and leave the file behind, and the directory's owner must then be able to write it. */
-function shareWithOwner(file: number): void {
+/** Root may host and leave the file behind. The directory's owner must then be able to write it, but nobody else. */
+function giveToOwner(file: number, dataDir: string): void {
   try {
-    if (process.geteuid?.() === 0) fchmodSync(file, 0o666);
+    fchmodSync(file, PRIVATE);
+    if (process.geteuid?.() !== 0) return;
+    const { uid, gid } = statSync(dataDir);
+    fchownSync(file, uid, gid);
   } catch {
-    // Some file systems have no modes.
+    // Some file systems have neither modes nor owners.
   }
 }
 

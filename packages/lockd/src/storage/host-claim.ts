@@ -84,7 +84,10 @@ export async function claimHosting(options: HostClaimOptions): Promise<HostClaim
   };
 }
 
-/** Gives up a claim and its socket, unless a successor has replaced them. Works in any thread, and never throws. */
+/**
+ * Gives up a claim and its socket, unless a successor has replaced them. Never throws. A host that exits does not call
+ * this, because its node serves until the last `exit` listener has returned.
+ */
 export function releaseClaim(dataDir: string, id: string): void {
   const claim = readClaim(dataDir);
   const isOwn = claim?.hostId === id;

@@ -1,7 +1,7 @@
 /** Where embedded instances keep their files: home directories, temporary directories, and paths in them. */
-import { realpathSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { homedir, tmpdir, userInfo } from 'node:os';
-import { isAbsolute, join, sep } from 'node:path';
+import { basename, dirname, isAbsolute, join, sep } from 'node:path';
 
 /** A directory that contains one of these files or folders has a cluster's data. */
 export const CLUSTER_DATA_NAMES: readonly string[] = ['member', 'member.next', 'cluster.json'];
@@ -50,6 +50,12 @@ export function realPathOf(path: string): string {
   } catch {
     return path;
   }
+}
+
+/** Returns the real path that a directory has, or will have once it is created. */
+export function futureRealPathOf(path: string): string {
+  if (existsSync(path) || dirname(path) === path) return realPathOf(path);
+  return join(futureRealPathOf(dirname(path)), basename(path));
 }
 
 /** Marks a directory that an operator has given up. Under another name, `adoptDirectory` may move it back. */

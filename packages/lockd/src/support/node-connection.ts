@@ -1,6 +1,6 @@
 import type { Agent } from 'node:http';
 import type { PemParts } from '@lockd/client/internal';
-import { directWebSocket } from '@lockd/client/node';
+import { directWebSocket, withVerification } from '@lockd/client/node';
 import {
   type AdminAnswer,
   addressFailure,
@@ -121,7 +121,7 @@ export function reasonOf(error: unknown): string {
 function dialNode(url: string, { tls, agent, headers = {}, isDirect = false }: Access): WebSocket {
   try {
     const create = (): WebSocket =>
-      new WebSocket(url, SUBPROTOCOL_JSON, { perMessageDeflate: false, headers, agent, ...tls });
+      new WebSocket(url, SUBPROTOCOL_JSON, { perMessageDeflate: false, headers, agent, ...withVerification(tls) });
     const socket = isDirect ? directWebSocket(url, create) : create();
     return socket.on('unexpected-response', (_request, { statusCode = 0, headers: { location } }) =>
       socket.emit('error', new Error(upgradeProblem(statusCode, location))),

@@ -37,7 +37,7 @@ function headerOf(content: Uint8Array): BackupHeader {
   return { ...about, byteLength: content.length, contentHash: hash.value() };
 }
 
-const write = (path: string, header: BackupHeader, chunks: AsyncIterable<Uint8Array>): Promise<void> =>
+const write = (path: string, header: BackupHeader, chunks: AsyncIterable<Uint8Array>) =>
   writeBackup(path, header, chunks);
 
 async function* inPieces(content: Uint8Array): AsyncGenerator<Uint8Array, void, void> {
@@ -60,6 +60,27 @@ test('a backup download that does not match its checksum leaves the previous bac
     await expect(write(file, headerOf(CONTENT), inPieces(content))).rejects.toThrow('does not match the checksum');
   expect(readFileSync(file, 'utf8')).toBe('the last one');
   expect(readdirSync(directory)).toEqual(['backup']);
+});
+
+test('a backup replaces one of its own cluster, and keeps one of another', async () => {
+  const of = (clusterId: string, index: number) =>
+    write(file, { ...headerOf(CONTENT), clusterId, index }, inPieces(CONTENT));
+  expect([await of('lost', 1), await of('lost', 2), await of('new', 3)]).toEqual([
+    undefined,
+    undefined,
+    `${file}.lost`,
+  ]);
+  expect(await of('new', 4)).toBeUndefined();
+  const indexes = [];
+  for (const name of readdirSync(directory)) {
+    const { header, snapshot } = await openBackup(join(directory, name));
+    await snapshot.close();
+    indexes.push([name, header.index]);
+  }
+  expect(indexes).toEqual([
+    ['backup', 4],
+    ['backup.lost', 2],
+  ]);
 });
 
 test('two concurrent writes to the same path leave one intact backup', async () => {

@@ -169,7 +169,7 @@ describe('split-brain protection (built package)', () => {
     expect((await lockd('verify', '--data-dir', at('recovered-n1'))).stdout).toContain('Quarantined');
   });
 
-  test('lockd status and member promote advise --join for the initial member once the added members can form a quorum without it', {
+  test('member promote demands --join for the initial member before the added members can form a quorum without it', {
     tags: 'thorough',
   }, async () => {
     const founder = await start('n1', 'grown-n1', { initialCluster: listOf('n1') });
@@ -179,8 +179,7 @@ describe('split-brain protection (built package)', () => {
       await ask('member', 'add', name, '--peer', `127.0.0.1:${ports[name]}`);
       await start(name, `grown-${name}`, { join: listOf('n1') });
       const { code, stderr } = await ask('member', 'promote', name, '--wait');
-      expect([code, stderr.includes(warning)]).toEqual([0, name === 'n3']);
+      expect([code, stderr.includes(warning)]).toEqual(name === 'n3' ? [1, true] : [0, false]);
     }
-    expect((await ask('status')).stdout.split(warning)).toHaveLength(2);
   });
 });

@@ -16,6 +16,9 @@ const STATES: Readonly<Record<string, Partial<MemberView>>> = {
   overdue: { leavingMs: 1000 },
   hurried: { leavingMs: 0, isHurried: true },
   waited: { leavingMs: 3000 },
+  restarting: { isHealthy: false, hasExited: true, silentMs: 299_999 },
+  retired: { isHealthy: false, hasExited: true, silentMs: 300_000 },
+  crashed: { isHealthy: false, silentMs: 3_600_000 },
   applying: { isApplying: true },
   stuck: { isHealthy: false, memberMs: 30_000 },
   behind: { isHealthy: false },
@@ -123,6 +126,7 @@ describe('embedded instances, with A as the leader', () => {
     (text, applicants, expected) => {
       const view = {
         mode: 'embedded',
+        minVoters: 1,
         leader: nodeId('A'),
         members: members(text),
         applicants: applying(applicants),
@@ -132,7 +136,13 @@ describe('embedded instances, with A as the leader', () => {
   );
 
   test('a new leader adds joining instances, but promotes none until leaving members have had time to announce that they leave', () => {
-    const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 499, members: members('A b c') } as const;
+    const view = {
+      mode: 'embedded',
+      minVoters: 1,
+      leader: nodeId('A'),
+      ledMs: 499,
+      members: members('A b c'),
+    } as const;
     expect(shown(nextChange({ ...view, applicants: [] }))).toBe('nothing');
     expect(shown(nextChange({ ...view, applicants: applying('x') }))).toBe('add x');
   });
@@ -143,7 +153,7 @@ describe('embedded instances, with A as the leader', () => {
   ])(
     'automatic membership management promotes the oldest learner and removes the fourth newest, whatever their order in the configuration (members %s)',
     (text, expected) => {
-      const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+      const view = { mode: 'embedded', minVoters: 1, leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
       expect(shown(nextChange({ ...view, members: members(text).toReversed() }))).toBe(expected);
     },
   );
@@ -154,7 +164,7 @@ describe('embedded instances, with A as the leader', () => {
     fc.assert(
       fc.property(fc.array(domain, { minLength: 3, maxLength: 7 }), (domains) => {
         let all = members(domains.map((each, at) => `${'ABCdefg'[at]}@${each}`).join(' '));
-        const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+        const view = { mode: 'embedded', minVoters: 1, leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
         for (let swaps = 0; swaps < 2; swaps++) {
           const change = nextChange({ ...view, members: all });
           if (change?.type !== 'voters') break;
@@ -203,7 +213,7 @@ describe('embedded instances, with A as the leader', () => {
   test('the autopilot adds no member beyond 32, so that crash-looping instances cannot grow the cluster without bound', () => {
     const crashed = Array.from({ length: 29 }, (_, at) => `x${at}:silent`).join(' ');
     const view = { leader: nodeId('A'), members: members(`A B C ${crashed}`), applicants: applying('y') };
-    expect(nextChange({ mode: 'embedded', ledMs: 500, ...view })).toBeUndefined();
+    expect(nextChange({ mode: 'embedded', minVoters: 1, ledMs: 500, ...view })).toBeUndefined();
   });
 });
 
@@ -220,7 +230,13 @@ describe('a standalone cluster that lists A, B and C or c', () => {
   ])(
     'with --autopilot, the leader chooses the next step in replacing a member that lost its data (members %s, voters in capitals; lost: "%s"; step: %s)',
     (text, empty, expected) => {
-      const view = { mode: 'listed', members: members(text), listed: names('A B C c'), empty: names(empty) } as const;
+      const view = {
+        mode: 'listed',
+        risksBootstrap: () => false,
+        members: members(text),
+        listed: names('A B C c'),
+        empty: names(empty),
+      } as const;
       expect(shown(nextChange({ ...view, isEnabled: true }))).toBe(expected);
       expect(nextChange({ ...view, isEnabled: false })).toBeUndefined();
     },
@@ -239,11 +255,37 @@ test.each([
 ])(
   'automatic membership management keeps the leader, and then other voters, in preference to older members (members %s; expected change: %s)',
   (text, expected) => {
-    const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+    const view = { mode: 'embedded', minVoters: 1, leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
     for (const order of [members(text), members(text).toReversed()])
       expect(shown(nextChange({ ...view, members: order }))).toBe(expected);
   },
 );
+
+test.each([
+  ['A B C:overdue', 'nothing', true],
+  ['A B C:restarting', 'nothing', false],
+  ['A B C:crashed', 'nothing', false],
+  ['A B:late C:overdue', 'nothing', false],
+  ['A B C:overdue d', 'voters A B d', false],
+  ['A B:overdue C:overdue', 'voters A', false],
+  ['A B:overdue C:restarting', 'voters A', false],
+  ['A B C:retired', 'voters A', false],
+])('without minVoters, the members %s change by: %s (C may stop: %s)', (text, expected, mayStop) => {
+  const view = { mode: 'embedded', minVoters: undefined, leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+  expect(shown(nextChange({ ...view, members: members(text) }))).toBe(expected);
+  expect(isKept({ ...view, members: members(text) }, nodeId('C'))).toBe(mayStop);
+});
+
+test('the autopilot of a standalone cluster makes no change that risks a second bootstrap', () => {
+  for (const [text, empty] of [
+    ['A B c', ''],
+    ['A B C:silent', 'C'],
+  ] as const) {
+    const view = { mode: 'listed', members: members(text), listed: names('A B C c'), empty: names(empty) } as const;
+    const changeIf = (isRisk: boolean) => nextChange({ ...view, isEnabled: true, risksBootstrap: () => isRisk });
+    expect([changeIf(false), changeIf(true)]).toEqual([expect.anything(), undefined]);
+  }
+});
 
 describe('minVoters: 3, with A as the leader', () => {
   const viewOf = (text: string, applicants = '', ledMs = 500) =>
@@ -253,7 +295,7 @@ describe('minVoters: 3, with A as the leader', () => {
       ledMs,
       members: members(text),
       applicants: applying(applicants),
-      keepsVoters: true,
+      minVoters: 3,
     }) as const;
 
   test.each([
@@ -302,7 +344,15 @@ describe('minVoters: 3, with A as the leader', () => {
 
 describe('a cluster that was full lately, with A as the leader', () => {
   const viewOf = (all: MemberView[], applicants: MemberView[] = []) =>
-    ({ mode: 'embedded', leader: nodeId('A'), ledMs: 10_000, wasFull: true, members: all, applicants }) as const;
+    ({
+      mode: 'embedded',
+      minVoters: 1,
+      leader: nodeId('A'),
+      ledMs: 10_000,
+      wasFull: true,
+      members: all,
+      applicants,
+    }) as const;
 
   test.each([
     ['A B C:leaving d', 'nothing'],
@@ -337,7 +387,7 @@ describe('a cluster that was full lately, with A as the leader', () => {
   });
 
   test('with minVoters: 3, a leaver waits 3 s for spare instances', () => {
-    const mayStop = (text: string) => isKept({ ...viewOf(members(text)), keepsVoters: true }, nodeId('C'));
+    const mayStop = (text: string) => isKept({ ...viewOf(members(text)), minVoters: 3 }, nodeId('C'));
     expect(['A B C:overdue', 'A B C:waited'].map(mayStop)).toEqual([false, true]);
   });
 

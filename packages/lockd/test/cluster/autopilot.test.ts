@@ -47,6 +47,7 @@ function leaderOf(names: string, peers: Record<string, Peer> = {}) {
     instanceOf: (name: string) => (peer(name).isRegistered ? `directory-${name}` : undefined),
     hasRemoved: (directory: string) => directory === 'removed',
     addressOf: () => undefined,
+    gaps: () => ({ size: 0, includes: () => false }),
     proposeAddress: vi.fn<() => void>(),
     proposeConfiguration: (steps: readonly ConfigurationChange[]) => {
       proposals.push(steps.map(({ type, node }) => `${type} ${node}`).join(', '));
@@ -58,6 +59,7 @@ function leaderOf(names: string, peers: Record<string, Peer> = {}) {
     lastVersionOf: (name: string) => ({ failureDomain: `machine-${name}`, sinceMs: peer(name).sinceMs }),
     isDiskFull: (name: string) => peer(name).isDiskFull,
     isLeaving: (name: string) => peer(name).isLeaving,
+    isConnected: (name: string) => peer(name).isConnected,
   };
   const addresses = { onDiscovered: vi.fn<() => void>() };
   const roster = new EmbeddedMembers({

@@ -66,7 +66,11 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
 
   beforeAll(async () => {
     const clock = new StoppableClock();
-    cluster = await TestNodes.start(3, { clientToken: TOKEN, electionTimeoutMs: 2000, heartbeatMs: 200 }, { clock });
+    cluster = await TestNodes.start(
+      3,
+      { clientToken: TOKEN, peerSecret: 's'.repeat(32), electionTimeoutMs: 2000, heartbeatMs: 200 },
+      { clock },
+    );
     const leaking = await connectAs('import.js', 'batch-1');
     await until('level 3', async () => (await leaking.status()).level === 3);
     await Promise.all(Array.from({ length: 10_000 }, (_, n) => leaking.acquire(`order:${10_000 + n}`)));

@@ -65,6 +65,33 @@ describe('a cluster with a secret', { timeout: 240_000 }, () => {
     peer.terminate();
   });
 
+  test('a peer secret closes the peer port, and leaves the client port to auth tokens', {
+    tags: 'thorough',
+  }, async () => {
+    const nodes = await start(3, { peerSecret: OLD, clientToken: 'token' });
+    const node = await nodes.follower();
+    const client = await open({ endpoints: [node.clientUrl], credentials: 'token' });
+    expect(await client.withLock('a', () => node.clientUrl)).toMatch(/^ws:/);
+    expect((await fetch(`${node.clientUrl.replace('ws:', 'http:')}/metrics`)).status).toBe(200);
+    const own = secretTls([OLD]);
+    const { cert, key } = secretTls([NEW]);
+    await expect(once(new WebSocket(`ws://${node.peerAddress}`), 'open')).rejects.toThrow(/./);
+    await expect(once(new WebSocket(`wss://${node.peerAddress}`, { ...own, cert, key }), 'open')).rejects.toThrow(/./);
+  });
+
+  test.each([
+    [{ clientToken: 'token' }, /lets every user of this machine act as a node/],
+    [{ accessFile: 'access.json' }, /LOCKD_PEER_SECRET/],
+    [{ clientTls: { cert: 'c', key: 'k', ca: 'a' } }, /--insecure-peer-listen/],
+    [{ peerSecret: 'short' }, /--peer-secret has 5 characters/],
+    [{ peerSecret: OLD, insecurePeerListen: true }, /remove that setting/],
+    [{ peerSecret: OLD, peerTls: { cert: 'c', key: 'k', ca: 'a' } }, /only one of them/],
+  ])('three nodes on loopback refuse %j', async (settings, message) => {
+    const { members, remove } = await configurations(3, settings);
+    remove();
+    expect(() => checkConfiguration(members[0]!)).toThrow(message);
+  });
+
   test('a node with a shared secret does not resume TLS sessions', async () => {
     const node = await (await start(1, { secret: OLD })).leader();
     const options = {
@@ -160,7 +187,11 @@ describe('LOCKD_SECRET', () => {
       return configuration.secret;
     };
     expect(secretWith({})).toBe(OLD);
-    expect(secretWith({ 'client-token': 'token', 'insecure-peer-listen': true }, 'unrelated')).toBeUndefined();
+    expect(secretWith({ 'client-token': 'token', 'peer-secret': NEW }, 'unrelated')).toBeUndefined();
+    for (const open of ['insecure-listen', 'insecure-peer-listen'])
+      for (const more of [{}, { 'client-token': 'token' }])
+        expect(() => secretWith({ [open]: true, ...more })).toThrow(`closes both ports, and --${open} opens one`);
+    expect(() => secretWith({ 'peer-secret': NEW })).toThrow('covers the peer port too');
     expect(() => secretWith({}, 'short')).toThrow('--secret has 5 characters');
     expect(() => secretWith({ secret: OLD, 'client-token': 'token' })).toThrow('--secret replaces auth tokens');
   });

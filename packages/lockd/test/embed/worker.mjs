@@ -1,5 +1,5 @@
 // A process that calls embed(). Its arguments are the module of `lockd` and the options. Its parent sends it commands.
-import { writeSync } from 'node:fs';
+import { existsSync, writeFileSync, writeSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 
 const [lockd, options] = process.argv.slice(2);
@@ -9,7 +9,7 @@ const keep = (message, fields) =>
   logLines.push(`${new Date().toISOString()} ${message} ${JSON.stringify(fields ?? {})}`);
 const warn = (message, fields) => {
   keep(message, fields);
-  if (/^LOCKD_/.test(fields?.code)) writeSync(2, `[${fields.code}] LockdWarning: ${message}\n`);
+  if (String(fields?.code).startsWith('LOCKD_')) writeSync(2, `[${fields.code}] LockdWarning: ${message}\n`);
 };
 const log = { debug() {}, info: keep, warn, error: keep };
 const locks = await embed({ ...JSON.parse(options), log }).catch(async (error) => {
@@ -28,6 +28,8 @@ const commands = {
   },
   isHeld: (name) => held.get(name).held,
   cycle: (name) => locks.withLock(name, (lock) => lock.token),
+  fillLog: () => Promise.all(Array.from({ length: 500 }, (_, at) => commands.cycle(`${at}`.padEnd(500, 'x')))),
+  release: (name) => held.get(name).release(),
   once: async (name) => (await locks.once(name, { key: name, keep: '1h' }, () => {})).ran,
   async lose(name) {
     await locks.keyed.acquire(name, { lease: '1s' });
@@ -42,6 +44,14 @@ const commands = {
   replace: (replaces) => locks.cluster.init({ force: true, replaces, pause: 0 }),
   leave: (handover) => locks.cluster.leave({ handover: handover ?? '1m' }),
   exit: () => process.exit(0),
+  /** Replies, and then exits with a listener that blocks until `file` exists. */
+  exitSlowly(file) {
+    process.on('exit', () => {
+      writeFileSync(`${file}.exiting`, '');
+      while (!existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+    });
+    setImmediate(() => process.exit(0));
+  },
   closeAndExit() {
     void locks.close();
     setTimeout(() => process.exit(0), 50);

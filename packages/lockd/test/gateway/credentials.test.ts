@@ -102,7 +102,7 @@ describe('the auth tokens of a node', () => {
     const shown = [comment, comment.slice(1), 'right'];
     expect(shown.map((token) => accepts(tokens, token))).toEqual([false, false, true]);
     expect(tokensIn(`${comment}\nright\n`)).toEqual(['right']);
-    expect(() => tokensOf({ clientTokenFiles: [write('tokens', comment)] })).toThrow(/every line is a comment/);
+    expect(() => tokensOf({ clientTokenFiles: [write('tokens', comment)] })).toThrow(/there is no auth token/);
     expect(() => tokensIn(comment)).toThrow(/only comments.*double quotes/);
   });
 
@@ -139,7 +139,7 @@ describe('the auth tokens of a node', () => {
     tokens.check();
     expect(accepts(tokens, line)).toBe(false);
     expect(lines[0]).toMatch(/WARN .*line 1: is ignored as a comment.*double quotes/);
-    expect(() => tokensOf({ clientTokenFiles })).toThrow(/every line is a comment.*double quotes/);
+    expect(() => tokensOf({ clientTokenFiles })).toThrow(/there is no auth token.*double quotes/);
   });
 
   test('a trailing # comment in a token file is not part of the auth token, unless the remaining token would be too short', () => {
@@ -150,17 +150,72 @@ describe('the auth tokens of a node', () => {
     expect(lines).toEqual([expect.stringMatching(/line 3: the # and the text after it are part of the auth token/)]);
   });
 
-  test('a node keeps the auth tokens of a file that becomes empty, and still reloads its other token files', () => {
+  test('a node keeps the auth tokens of a file that is deleted, and still reloads its other token files', () => {
     const clientTokenFiles = [write('a', 'kept'), write('b', 'revoked'), write('c', 'commented')];
     const { tokens, clock, lines } = tokensOf({ clientTokenFiles });
     tokens.keepFresh();
-    write('a', '');
+    rmSync(join(directory, 'a'));
     write('b', 'new');
     write('c', '# commented');
     clock.advance(180_000);
     const shown = ['kept', 'revoked', 'new', 'commented'];
     expect(shown.map((token) => accepts(tokens, token))).toEqual([true, false, true, false]);
     expect(lines.filter((line) => line.includes('ERROR'))).toHaveLength(1);
+  });
+
+  test.each(['', '\n \r\n'])('the file %j has no auth tokens', (content) => {
+    const clientTokenFiles = [write('a', 'revoked')];
+    const { tokens } = tokensOf({ clientTokenFiles });
+    write('a', content);
+    tokens.check();
+    expect([accepts(tokens, 'revoked'), accepts(tokens, ''), tokens.isInvalid]).toEqual([false, false, true]);
+    expect(() => tokensOf({ clientTokenFiles })).toThrow(/there is no auth token/);
+    expect(accepts(tokensOf({ clientTokenFiles, clientToken: 'other' }).tokens, 'other')).toBe(true);
+  });
+
+  test('an auth token that moves to a later file is never reported as revoked', () => {
+    const { tokens } = tokensOf({ clientTokenFiles: [write('a', 'moved'), write('b', 'other')] });
+    const isRevoked = tokens.revocationOf('moved');
+    const seen: unknown[] = [];
+    tokens.subscribe(() => seen.push(isRevoked?.()));
+    write('a', 'other');
+    write('b', 'moved');
+    tokens.check();
+    write('b', '');
+    tokens.check();
+    expect(seen).toEqual([false, true]);
+  });
+
+  test('a reload ends the connections and waiting HTTP requests of a revoked auth token, and no others', async () => {
+    const cluster = await TestNodes.start(1, { clientTokenFiles: [write('tokens', 'revoked\nkept\n')] });
+    onTestFinished(() => cluster.stop());
+    const { clientUrl } = await cluster.leader();
+    const greet = async (credentials: string): Promise<RawClient> => {
+      const raw = await RawClient.dial(clientUrl);
+      onTestFinished(() => raw.close());
+      raw.send(['hello', { version: 1, client: 'test', credentials }]);
+      await until('an answer', () => raw.received[0]);
+      return raw;
+    };
+    const [revoked, kept] = [await greet('revoked'), await connect({ endpoints: [clientUrl], credentials: 'kept' })];
+    const events: string[] = [];
+    kept.on('disconnected', () => events.push('disconnected'));
+    const lock = await kept.acquire('a');
+    const waiting = fetch(`${clientUrl.replace('ws:', 'http:')}/v1/acquire`, {
+      method: 'POST',
+      headers: { authorization: 'Bearer revoked', 'content-type': 'application/json' },
+      body: JSON.stringify({ name: 'a', key: 'k'.repeat(16), leaseMs: 60_000, waitMs: 60_000 }),
+    });
+    await until('the waiter', async () => (await kept.inspect('a')).waiters.length === 1);
+    write('tokens', 'kept\n');
+    // An unknown auth token makes the node reload.
+    const isRefused = (): boolean => JSON.stringify(revoked.received).includes('LOCKD_UNAUTHORIZED');
+    await until('the revocation', async () => (await greet('unknown')) && isRefused());
+    expect(JSON.stringify(revoked.received.at(-1))).toMatch(/LOCKD_UNAUTHORIZED.*was removed/);
+    expect((await waiting).status).toBe(401);
+    await lock.release();
+    expect(events).toEqual([]);
+    await kept.close();
   });
 
   test('a node warns if an auth token is the path of an existing file', () => {
@@ -192,8 +247,6 @@ describe('the auth tokens of a node', () => {
 
   test.each([
     ['is missing', undefined, /ENOENT/],
-    ['is empty', '', /is empty/],
-    ['holds nothing but line ends', '\n \r\n', /is empty/],
     ['holds random bytes', Uint8Array.of(0x41, 0x0a, 0xff, 0x80), /binary data/],
     ['holds an overlong line', 'x'.repeat(8193), /8192 characters/],
     ['holds too many tokens', Array.from({ length: 101 }, (_, i) => `token ${i}`).join('\n'), /at most 100/],
@@ -223,7 +276,7 @@ describe('the auth token of a cluster', () => {
   }, async () => {
     const nodes = write('nodes', 'old\n');
     const clients = write('clients', 'old\n');
-    const cluster = await TestNodes.start(3, { clientTokenFiles: [nodes] });
+    const cluster = await TestNodes.start(3, { clientTokenFiles: [nodes], peerSecret: 'p'.repeat(32) });
     try {
       const endpoints = [...cluster.nodes.values()].map((node) => node.clientUrl);
       const client = await connect({ endpoints, credentialsFile: clients });

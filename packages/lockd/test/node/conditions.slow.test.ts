@@ -45,6 +45,7 @@ async function setUp(more: object = {}) {
   const cluster = await TestNodes.start(3, {
     accessFile: write('access.json', accessText(ENTRIES)),
     clientTokenFiles: [write('tokens', 'a token of the tests\n')],
+    ...(!('peerTls' in more) && { peerSecret: 's'.repeat(32) }),
     ...more,
   });
   const nodes = [...cluster.nodes.values()];

@@ -22,7 +22,7 @@ test.each<[string, (port: number) => Socket, string]>([
   const record = (message: string): void => void lines.push(message);
   const [port = 0] = await freePorts(1);
   const listener = await listenForPeers(
-    { listenPeer: { host, port }, secret },
+    { listenPeer: { host, port } },
     {
       served: {} as Served,
       pem: tlsFromSecret(secret),

@@ -6,7 +6,7 @@ import { type AddressInfo, connect as connectTcp, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, createServer, type TLSSocket } from 'node:tls';
 import { connect } from '@lockd/client';
 import { until } from '@lockd/testkit';
-import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { accessOf } from '../../src/cli/client/access.ts';
 import { clusterStatus } from '../../src/cli/client/cluster-status.ts';
@@ -17,6 +17,7 @@ import { dialPeer } from '../../src/peers/dial.ts';
 import { Certificates } from '../../src/security/certificates.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { createLogger, type Logger } from '../../src/support/log.ts';
+import { askNode } from '../../src/support/node-connection.ts';
 import { canSign, pemIn, replaceFiles, TestAuthority } from '../support/certificates.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { TestNodes } from '../support/nodes.ts';
@@ -44,6 +45,20 @@ function logInto(lines: string[]): Logger {
 }
 
 describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
+  test('clients, commands and peers verify a given CA despite NODE_TLS_REJECT_UNAUTHORIZED=0', async () => {
+    const files = stranger.sign('node');
+    cluster = await TestNodes.start(1, { clientTls: { ...files, ca: undefined }, peerTls: files });
+    const { clientUrl, peerAddress } = await cluster.leader();
+    vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0');
+    const ca = readFileSync(authority.ca, 'utf8');
+    await expect(connect({ endpoints: [clientUrl], tls: { ca }, connectTimeout: '4s' })).rejects.toThrow('certificate');
+    const answer = await askNode(clientUrl, { credentials: undefined, tls: { ca } }, 10_000, realClock);
+    expect(answer).toMatchObject({ isReachable: false, reason: expect.stringContaining('certificate') });
+    await expect(
+      once(dialPeer(peerAddress, { ...pemIn(files), ca: Buffer.from(ca) }) as WebSocket, 'open'),
+    ).rejects.toThrow('certificate');
+  });
+
   test('an mTLS cluster serves clients with a certificate, refuses others with a reason, and answers health probes without one', async () => {
     const files = authority.sign('node');
     cluster = await TestNodes.start(3, { clientTls: files, peerTls: files });

@@ -25,7 +25,7 @@ describe.skipIf(!canSign)("a client's certificate files (needs openssl)", () => 
     copyFileSync(old.ca, ca);
     const nodeFiles = { ...old.sign('node'), ca };
     const own = { ...old.sign('client'), ca };
-    const cluster = await TestNodes.start(3, { clientTls: nodeFiles });
+    const cluster = await TestNodes.start(3, { clientTls: nodeFiles, peerSecret: 's'.repeat(32) });
     onTestFinished(() => cluster.stop());
     const ports = await freePorts(3);
     const restartNodes = async (): Promise<void> => {

@@ -30,7 +30,11 @@ function fileWith(text: string): string {
 }
 
 async function setUp(count: number, more: Partial<NodeConfiguration> = {}, entries: Entries = ENTRIES) {
-  const cluster = await TestNodes.start(count, { accessFile: fileWith(accessText(entries)), ...more });
+  const cluster = await TestNodes.start(count, {
+    accessFile: fileWith(accessText(entries)),
+    ...(count > 1 && { peerSecret: 's'.repeat(32) }),
+    ...more,
+  });
   const clients: LockClient[] = [];
   onTestFinished(async () => {
     await Promise.all(clients.map((client) => client.close()));

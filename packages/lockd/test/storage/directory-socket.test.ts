@@ -13,21 +13,24 @@ import {
   listenInDirectory,
   socketProblem,
 } from '../../src/storage/directory-socket.ts';
+import { answerChallenge } from '../../src/storage/host-proof.ts';
 import { temporaryDirectory } from '../embed/helpers.ts';
 
 async function host(dataDir: string, options: Partial<ListenerOptions> = {}) {
+  const directory = { dataDir, token: 'the auth token' };
   const listener = await Listener.open({
     address: { host: '127.0.0.1', port: 0 },
     what: 'clients',
     maxPayloadBytes: 1024,
     onSocket() {},
-    onRequest: (_, response, { address, isOverflow }) => response.end(isOverflow ? 'overflow' : (address ?? 'socket')),
+    onRequest: (request, response, { address, isOverflow }) =>
+      answerChallenge(directory, request, response) || response.end(isOverflow ? 'overflow' : (address ?? 'socket')),
     ...options,
   });
   onTestFinished(() => listener.close());
   const socket = await listenInDirectory(dataDir, (stream) => listener.accept(stream));
   onTestFinished(() => socket?.close());
-  const agent = directoryAgent(dataDir);
+  const agent = directoryAgent(directory);
   const route = async () => text((await once(get({ ...listener.address, agent }), 'response'))[0]);
   return { socket, route };
 }

@@ -1,4 +1,4 @@
-import { statSync } from 'node:fs';
+import { chmodSync, chownSync, constants, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ManualClock } from '@lockd/raft/testing';
 import { expect, test, vi } from 'vitest';
@@ -78,11 +78,23 @@ test.each([undefined, '', 'dead 7'])(
   },
 );
 
-test.runIf(process.platform === 'linux')("the directory's owner can write a heartbeat that root has left", () => {
-  vi.spyOn(process, 'geteuid').mockReturnValue(0);
+test.runIf(process.platform === 'linux')("under root, the file is private, and given to the directory's owner", () => {
   const dataDir = temporaryDirectory();
-  heartbeatFile(dataDir).write('a', 'create');
-  expect(statSync(join(dataDir, 'heartbeat')).mode & 0o666).toBe(0o666);
+  const path = join(dataDir, 'heartbeat');
+  writeFileSync(path, '');
+  chmodSync(path, 0o666);
+  // Only root can give a file away.
+  if (process.geteuid?.() === 0) chownSync(dataDir, 1234, 5678);
+  vi.spyOn(process, 'geteuid').mockReturnValue(0);
+  heartbeatFile(dataDir).write('a', 'overwrite');
+  const { uid, gid } = statSync(dataDir);
+  expect(statSync(path)).toMatchObject({ uid, gid, mode: constants.S_IFREG | 0o600 });
+});
+
+test.runIf(process.platform === 'linux')('the file is not written through a link', () => {
+  const dataDir = temporaryDirectory();
+  symlinkSync('elsewhere', join(dataDir, 'heartbeat'));
+  expect(() => heartbeatFile(dataDir).write('a', 'overwrite')).toThrow('ELOOP');
 });
 
 test('only one candidate creates the real file', () => {

@@ -4,7 +4,7 @@ import type { SnapshotMetadata } from '../core/message.ts';
 import type { HardState } from '../core/ready.ts';
 import { Registry } from '../members/registry.ts';
 import type { SnapshotReader } from '../node/state-machine.ts';
-import type { LogStorage } from './storage.ts';
+import type { LogStorage, SnapshotSink } from './storage.ts';
 import { StorageError } from './storage-error.ts';
 
 /** The initial snapshot of a log that does not begin at entry 1, as if all entries up to `index` had been applied. */
@@ -56,15 +56,34 @@ export async function writeBeginning(
     registry.recoverFrom({ source, firstIndex: index }, founder, instanceId);
   const snapshot = { index, term, configuration };
   const hardState = { term, votedFor: undefined, commitIndex: index };
+  await replaceLog(storage, snapshot, registry, state);
+  await storage.persist({ write: 0, hardState, runs: [], term, lastIndex: index });
+  await storage.rememberClusterId(clusterId);
+  return { snapshot, hardState };
+}
+
+/** Replaces the whole log by a snapshot of this state, atomically and durably. Resolves to the snapshot's size. */
+export async function replaceLog(
+  storage: LogStorage,
+  metadata: SnapshotMetadata,
+  registry: Registry,
+  state: SnapshotReader,
+): Promise<number> {
+  let sink: SnapshotSink | undefined;
+  let byteLength = 0;
   try {
-    const sink = await storage.createSnapshot(snapshot);
-    await sink.write(registry.preamble());
-    for (let chunk = state.next(); chunk !== undefined; chunk = state.next()) await sink.write(chunk);
-    await sink.commit({ replaceLog: true });
-    await storage.persist({ write: 0, hardState, runs: [], term, lastIndex: index });
-    await storage.rememberClusterId(clusterId);
-    return { snapshot, hardState };
+    sink = await storage.createSnapshot(metadata);
+    for (let chunk: Uint8Array | undefined = registry.preamble(); chunk !== undefined; chunk = state.next()) {
+      byteLength += chunk.length;
+      await sink.write(chunk);
+    }
+  } catch (error) {
+    // On a full disk, the partial file would take the room that a restart waits for.
+    await sink?.abort().catch(() => undefined);
+    throw error;
   } finally {
     state.cancel();
   }
+  await sink.commit({ replaceLog: true });
+  return byteLength;
 }

@@ -17,6 +17,8 @@ const OBJECTION_VALID_MS = 8000;
  */
 const UNLED_MS = 10_000;
 
+export const COPIED = 'this data directory was copied, moved or restored';
+
 /** This node's current view of its log and its cluster. */
 export interface LocalProgress {
   readonly status: RaftStatus;
@@ -47,7 +49,8 @@ export type CopyFinding =
  * copied, moved or restored, or if a peer knows a later start of it. While it is in doubt, the node does not vote or
  * campaign. The doubt ends if
  * - a leader admits this node, and it has every entry that the leader had at that time; or
- * - it is the only voter, and the application's check, if there is one, finds no original and no later commit; or
+ * - it is the only voter, and the application's check, if there is one, finds no original and no later commit. The
+ *   original may have used further indexes, so with `raisesIndex` the node must then skip those; or
  * - all voters answer, none refuses this node, and there has been no leader for a while, because the whole cluster was
  *   moved. Two older copies could then outvote the member that has everything. So until this node's log is as up to
  *   date as the best that a voter reported, it does not campaign, and votes only for a candidate that has such a log.
@@ -59,7 +62,10 @@ export type CopyFinding =
 export class CopyDetector {
   readonly #id: NodeId;
   readonly #hasCopyCheck: boolean;
+  readonly #raisesIndex: boolean;
   #awaitsCheck = false;
+  /** Set while a cleared only voter raises its index: the index that it has chosen, or why it cannot choose one. */
+  #raise: Partial<{ readonly index: number; readonly problem: string }> | undefined;
   #finding: CopyFinding | undefined;
   #why: string | undefined;
   #isApart = false;
@@ -76,7 +82,8 @@ export class CopyDetector {
   #objection: { readonly reason: string; readonly atMs: number } | undefined;
   #agreedSinceMs: number | undefined;
 
-  constructor(id: NodeId, hasCopyCheck: boolean) {
+  constructor(id: NodeId, hasCopyCheck: boolean, raisesIndex: boolean) {
+    this.#raisesIndex = raisesIndex;
     this.#id = id;
     this.#hasCopyCheck = hasCopyCheck;
   }
@@ -84,6 +91,11 @@ export class CopyDetector {
   /** Whether this node is the only voter, and waits for `onFinding`. */
   get awaitsCheck(): boolean {
     return this.isOpen && this.#awaitsCheck;
+  }
+
+  /** Whether this node is the only voter, and has been cleared, but its index is not raised yet. */
+  get awaitsRaise(): boolean {
+    return this.#raise !== undefined;
   }
 
   get isOutdated(): boolean {
@@ -96,7 +108,7 @@ export class CopyDetector {
 
   /** Whether this node is not, or no longer, suspected to be a copy, and so votes and campaigns normally. */
   get isOver(): boolean {
-    return !this.isOpen && this.#best === undefined;
+    return !this.isOpen && this.#best === undefined && this.#raise === undefined;
   }
 
   /**
@@ -122,6 +134,7 @@ export class CopyDetector {
    */
   accepts(message: Message): boolean {
     const { type, from } = message;
+    if (this.#raise !== undefined) return false;
     if (this.isOpen) return type !== 'vote-request' && type !== 'timeout-now' && this.#admission?.by === from;
     if (this.#best === undefined || message.type !== 'vote-request') return true;
     return !isOlder({ term: message.lastLogTerm, index: message.lastLogIndex }, this.#best);
@@ -130,6 +143,7 @@ export class CopyDetector {
   begin(why: string, isApart: boolean): void {
     this.#why = why;
     this.#awaitsCheck = false;
+    this.#raise = undefined;
     this.#finding = undefined;
     this.#isApart = isApart;
     this.#isProven = false;
@@ -142,6 +156,7 @@ export class CopyDetector {
 
   end(): void {
     this.#why = undefined;
+    this.#raise = undefined;
     this.#best = undefined;
   }
 
@@ -155,6 +170,10 @@ export class CopyDetector {
 
   onFinding(finding: CopyFinding): void {
     this.#finding = finding;
+  }
+
+  onRaise(outcome: { readonly index: number } | { readonly problem: string }): void {
+    this.#raise = outcome;
   }
 
   onProbe(from: NodeId, probe: JoinProbe, nowMs: number): void {
@@ -178,6 +197,7 @@ export class CopyDetector {
   check(standing: LocalProgress, nowMs: number): string | undefined {
     const { status, voters } = standing;
     const why = this.#why;
+    if (this.#raise !== undefined) return this.#whyUnraised(status);
     if (why === undefined) {
       this.#isProven &&= status.leader !== undefined;
       return this.#whyBehind(standing);
@@ -198,6 +218,10 @@ export class CopyDetector {
     if (isCleared || hasCaughtUp) {
       this.end();
       this.#isProven = hasCaughtUp;
+      if (isAlone && this.#raisesIndex && status.leader === undefined) {
+        this.#raise = {};
+        return this.#whyUnraised(status);
+      }
       if (!hasCaughtUp) this.#best = this.#bestOf(others);
       return this.#whyBehind(standing);
     }
@@ -210,6 +234,13 @@ export class CopyDetector {
     return silent.length > 0
       ? `${why}: waiting for a leader to admit this node, or for ${silent.join(', ')} to answer`
       : `${why}: waiting for a leader to admit this node; all members answer, and if there is no leader for ${UNLED_MS / 1000} s, they continue with the most up-to-date log`;
+  }
+
+  #whyUnraised({ appliedIndex }: RaftStatus): string | undefined {
+    const { index = Number.POSITIVE_INFINITY, problem } = this.#raise ?? {};
+    if (appliedIndex < index) return `${COPIED}: ${problem ?? 'raising its log index above those of the original'}`;
+    this.#raise = undefined;
+    return undefined;
   }
 
   #whyUnchecked(): string {

@@ -20,7 +20,7 @@ export interface SnapshotInstallationOptions {
   readonly storageFailed: (error: Error) => void;
 }
 
-/** Replaces a node's log and state by a snapshot that was received. */
+/** Replaces a node's log and state by a snapshot that was received, or its log by its own state at a later index. */
 export class SnapshotInstallation {
   readonly #options: SnapshotInstallationOptions;
   #underWay: Promise<void> | undefined;
@@ -55,19 +55,25 @@ export class SnapshotInstallation {
   }
 
   async #install(metadata: SnapshotMetadata): Promise<void> {
-    const { epoch, members, applyLoop, snapshots, intake, reporter, input } = this.#options;
+    const { epoch, members, applyLoop, snapshots, reporter, input } = this.#options;
     const begun = epoch.current;
     await snapshots.stop();
-    const sink = intake.sinkOf(metadata);
-    if (sink === undefined) throw new InvariantViolation(`no snapshot at ${metadata.index} was received`);
-    await sink.commit({ replaceLog: true });
-    if (begun !== epoch.current) return;
-    const snapshotBytes = await snapshots.restore();
+    // A received snapshot lies beyond the commit index, and so beyond every gap of this log.
+    const isOwn = members.registry.gaps.list.at(-1)?.[1] === metadata.index;
+    const snapshotBytes = await (isOwn ? snapshots.replaceLog(metadata) : this.#restoreReceived(metadata, begun));
     if (begun !== epoch.current) return;
     snapshots.restored(metadata, snapshotBytes);
     applyLoop.restoredAt(metadata.index, metadata.term);
     members.learnClusterId();
     reporter.add({ areMembersChanged: true });
     input({ type: 'snapshot-installed', index: metadata.index });
+  }
+
+  async #restoreReceived(metadata: SnapshotMetadata, begun: number): Promise<number> {
+    const { epoch, snapshots, intake } = this.#options;
+    const sink = intake.sinkOf(metadata);
+    if (sink === undefined) throw new InvariantViolation(`no snapshot at ${metadata.index} was received`);
+    await sink.commit({ replaceLog: true });
+    return begun === epoch.current ? snapshots.restore() : 0;
   }
 }

@@ -26,7 +26,7 @@ function identityOf(settings: Settings): Access {
       credentials: local.token,
       clusterId: local.clusterId,
       tls: undefined,
-      agent: directoryAgent(local.dataDir),
+      agent: directoryAgent(local),
     };
   const secret = secretOf(settings);
   if (secret !== undefined) return { credentials: undefined, clusterId, tls: tlsFromSecret(secret) };

@@ -90,9 +90,9 @@ let hasWarned = false;
 
 /** Returns the directory that `embed` would use in this environment. */
 function applicationDirectory(peers: Peers, port: number): string {
-  const { dataDir, warning } = directoryOfPort(port, defaultDataDir(peers, port), 'read');
-  if (warning !== undefined && !hasWarned) printError(`lockd: ${warning}`);
-  hasWarned ||= warning !== undefined;
+  const { dataDir, conflict } = directoryOfPort(port, defaultDataDir(peers, port), 'read');
+  if (conflict !== undefined && !hasWarned) printError(`lockd: ${conflict}`);
+  hasWarned ||= conflict !== undefined;
   return dataDir;
 }
 

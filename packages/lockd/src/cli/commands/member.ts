@@ -111,7 +111,7 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
   if (settings.flag('learner')) {
     const doubt = `the former ${name} was still connected, and may rejoin. If it still runs, ${remedy}`;
     const words = `${name} is a learner. To promote it, run: lockd member promote ${name} --wait`;
-    return conclude(settings, member?.reachable === true ? withWarning(added, doubt) : added, words);
+    return conclude(settings, member?.reachable === true ? { ...added, warning: doubt } : added, words);
   }
   const answer = await promote(name, settings, true);
   if (!answer.ok) return conclude(settings, answer, '');
@@ -139,12 +139,7 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
     ? `${name}${place} has a data directory that was a member before`
     : `this command cannot tell whether ${name}${place} has a new data directory`;
   const doubt = `${finding}. If that is the old node, ${remedy}`;
-  return conclude(settings, withWarning(answer, doubt), `${name} is a voter again.`);
-}
-
-function withWarning(answer: AdminAnswer, warning: string): AdminAnswer {
-  const other = answer['warning'];
-  return { ...answer, warning: typeof other === 'string' ? `${warning}. Also, ${other}` : warning };
+  return conclude(settings, { ...answer, warning: doubt }, `${name} is a voter again.`);
 }
 
 /** Resolves to undefined if no leader responds, because that must not fail a replacement that is finished. */

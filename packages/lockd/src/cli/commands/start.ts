@@ -28,7 +28,7 @@ export async function start(settings: Settings): Promise<number> {
   for (const { variable, meant } of settings.misspelt)
     log.warn('ignoring an environment variable that matches no setting', { variable, meant });
   if (configuration.secret === undefined && settings.sourceOf('secret') !== undefined)
-    log.warn('ignoring LOCKD_SECRET, because auth tokens, certificate files or an --insecure flag are set');
+    log.warn('ignoring LOCKD_SECRET, because auth tokens or certificate files are set');
   let stop: (reason: string, exitCode: number) => void = () => {};
   const stopped = new Promise<{ readonly reason: string; readonly exitCode: number }>((resolve) => {
     stop = (reason, exitCode) => resolve({ reason, exitCode });

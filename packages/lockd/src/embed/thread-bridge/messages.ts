@@ -33,7 +33,7 @@ export type ServerDescription =
 export interface Servers {
   readonly node: {
     acceptLocal(socket: FrameSocket): void;
-    addresses(): { readonly clientUrl: string; readonly peerAddress: string; readonly socketId: string | undefined };
+    addresses(): { readonly clientUrl: string; readonly peerAddress: string };
     status(): NodeStatus;
     trimLog(timeoutMs: number): Promise<void>;
     stop(reason: string): Promise<void>;

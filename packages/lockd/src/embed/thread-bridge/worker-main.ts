@@ -72,7 +72,7 @@ async function open(server: ServerDescription): Promise<Server> {
   });
   return {
     acceptLocal: (socket) => node.acceptLocal(socket),
-    addresses: () => ({ clientUrl: node.clientUrl, peerAddress: node.peerAddress, socketId: node.socketId }),
+    addresses: () => ({ clientUrl: node.clientUrl, peerAddress: node.peerAddress }),
     status: () => node.status(),
     trimLog: (timeoutMs: number) => node.trimLog(timeoutMs),
     stop: (reason: string) => node.stop(reason).finally(endHeartbeat),

@@ -83,12 +83,12 @@ describe("the directory of a port of 'this-machine'", () => {
     expect(readdirSync(join(records(), '1'))).toHaveLength(1);
   });
 
-  test("with peers: 'this-machine', a process keeps using its default directory if that has data, and warns that other processes on the port use another one", () => {
+  test("with peers: 'this-machine', a default directory with data is in conflict with another one that the port uses", () => {
     for (const name of ['shell', 'cron']) fill(at(name));
     expect(directoryOfPort(1, at('shell'), 'update')).toEqual({ dataDir: at('shell') });
     expect(directoryOfPort(1, at('cron'), 'update')).toEqual({
       dataDir: at('cron'),
-      warning: expect.stringMatching(/uses .*cron, .* use .*shell/),
+      conflict: expect.stringMatching(/cron for this process, and .*shell for those/),
     });
     expect(start('systemd')).toBe(at('shell'));
     symlinkSync(at('shell'), at('link'));
@@ -177,6 +177,7 @@ describe("the directory of a port of 'this-machine'", () => {
     const environment = { NODE_OPTIONS, ACCOUNT_HOME: root, HOME: at('sudo') };
     const list = new LockdProcess(['ls', '--peers', 'this-machine', '--port', `${port}`], environment);
     expect([await list.ended(), list.stdout]).toEqual([0, expect.stringContaining('invoice')]);
+    await workers[0]?.call('release', 'invoice');
     await Promise.all(workers.map((worker) => worker.call('close')));
   });
 });

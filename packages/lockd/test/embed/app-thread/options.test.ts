@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { type EmbedOptions, parseOptions } from '../../../src/embed/app-thread/options.ts';
 import { defaultFailureDomain } from '../../../src/embed/discovery/locate.ts';
@@ -108,14 +109,11 @@ describe('the options of embed', () => {
   });
 
   test.each(['this-machine', 'a'])(
-    'with the peers %s, a relative dataDir warns, and the advised path does not',
+    'with the peers %s, a relative dataDir is refused with its absolute path',
     (peers) => {
-      const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
-      const { dataDir } = settingsOf({ peers, dataDir: './locks' });
-      const advised = /is relative.* Use the absolute path (.*)/.exec(String(warn.mock.calls[0]?.[0]))?.[1];
-      vi.spyOn(process, 'cwd').mockReturnValue('/elsewhere');
-      expect(settingsOf({ peers, dataDir: advised }).dataDir).toBe(dataDir);
-      expect(warn).toHaveBeenCalledOnce();
+      const advised = `Set \`dataDir: ${JSON.stringify(resolve('locks'))}\``;
+      expect(() => settingsOf({ peers, dataDir: './locks' })).toThrow(advised);
+      expect(settingsOf({ peers, dataDir: resolve('locks') }).dataDir).toBe(resolve('locks'));
     },
   );
 
@@ -169,8 +167,9 @@ test('minVoters is 1 or 3, also as text; one machine ignores it, and pods reject
   const parsed = (minVoters: unknown, peers = 'dns:shop') =>
     parseOptions({ peers, secret: 's'.repeat(32), minVoters: minVoters as number }).settings.node.minVoters;
   for (const value of [3, '3', ' 3\n', '"3"', "'3'"]) expect(parsed(value)).toBe(3);
-  for (const value of [1, '1', '"1"', '', '""', null, undefined])
-    expect(parsed(value, 'kubernetes:app=shop')).toBeUndefined();
+  for (const value of [1, '1', '"1"']) expect(parsed(value)).toBe(1);
+  for (const value of ['', '""', null, undefined]) expect(parsed(value)).toBeUndefined();
+  expect(parsed(1, 'kubernetes:app=shop')).toBe(1);
   for (const value of [0, 2, 5, 'three', true, [3], Number.NaN]) expect(() => parsed(value)).toThrow('must be 1 or 3');
   expect(parsed(3, 'this-machine')).toBeUndefined();
   expect(() => parsed(3, 'kubernetes:app=shop')).toThrow('StatefulSet');

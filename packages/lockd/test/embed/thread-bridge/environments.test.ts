@@ -27,7 +27,7 @@ function writeProgram(kinds: readonly string[] = ['this-machine', '127.0.0.1']):
     import { embed } from ${JSON.stringify(fileURLToPath(PACKAGE))};
     (async () => {
       for (const peers of ${JSON.stringify(kinds)})
-        await embed({ peers, port: ${port}, secret: 's'.repeat(32), dataDir: 'data-' + peers })
+        await embed({ peers, port: ${port}, secret: 's'.repeat(32), dataDir: process.cwd() + '/data-' + peers })
           .then((locks) => locks.close())
           .then(() => console.log('started'), (error) => console.log(error.message));
     })();`;

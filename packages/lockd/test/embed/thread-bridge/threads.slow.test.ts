@@ -22,7 +22,7 @@ describe.each(['own', 'caller'] as const)(
     let remove: () => void;
     beforeAll(async () => {
       const { createNode } = await builtPackage();
-      const cluster = await configurations(3, { clientToken: 'correct horse' });
+      const cluster = await configurations(3, { clientToken: 'correct horse', peerSecret: 's'.repeat(32) });
       remove = cluster.remove;
       nodes = await Promise.all(cluster.members.map((member) => createNode(member, { thread })));
     }, 240_000);

@@ -19,7 +19,7 @@ interface NoteOwner {
   readonly dataDir: string;
 }
 
-/** Resolves to undefined for a temporary directory, and without a writable home directory. Never rejects. */
+/** Resolves to undefined for a temporary directory, and without a home directory. Never rejects. */
 export function openNote(owner: NoteOwner, log: Logger): Promise<Note | undefined> {
   const onError = (error: unknown): undefined => {
     log.info('cannot note the cluster in the home directory', { reason: (error as Error).message });
@@ -29,33 +29,38 @@ export function openNote(owner: NoteOwner, log: Logger): Promise<Note | undefine
 
 async function open(
   { home, address, dataDir }: NoteOwner,
-  onError: (error: unknown) => void,
+  onError: (error: unknown) => undefined,
 ): Promise<Note | undefined> {
   if (home === undefined) throw new Error('this user has none');
   if (isThrowaway(dataDir, await realpath(home))) return undefined;
-  // Under sudo, a new folder would lock the owner out of its default data directories.
-  const { uid } = await stat(home);
-  if (uid !== (process.geteuid?.() ?? uid)) throw new Error(`${home} belongs to another user`);
   const folder = join(lockdDirectoryIn(home), 'last-cluster');
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  // A note that cannot be updated would repeat its warning at every start.
-  await access(folder, constants.W_OK);
+  const isWritable = await prepareFolder(folder, home).then(() => true, onError);
   const file = join(folder, `${address.port}-${address.host.toLowerCase().replace(/[^\w.-]/g, '_')}.json`);
   const uses = await readUses(file).catch(() => []);
   const lastDir = uses[0]?.dataDir ?? dataDir;
   let writing = Promise.resolve();
+  const write = (next: readonly Use[]): Promise<void> => {
+    writing = writing
+      .then(() => writeFile(`${file}.tmp`, `${JSON.stringify(next)}\n`, { mode: 0o600 }))
+      .then(() => rename(`${file}.tmp`, file))
+      .catch(onError);
+    return writing;
+  };
   return {
     dataDir,
     uses,
     hasDataElsewhere: lastDir !== dataDir && (await hasOwnData(lastDir, dataDir).catch(() => false)),
-    write(next) {
-      writing = writing
-        .then(() => writeFile(`${file}.tmp`, `${JSON.stringify(next)}\n`, { mode: 0o600 }))
-        .then(() => rename(`${file}.tmp`, file))
-        .catch(onError);
-      return writing;
-    },
+    write: isWritable ? write : undefined,
   };
+}
+
+/** Rejects if no note can be written into `folder`. */
+async function prepareFolder(folder: string, home: string): Promise<void> {
+  // Under sudo, a new folder would lock the owner out of its default data directories.
+  const { uid } = await stat(home);
+  if (uid !== (process.geteuid?.() ?? uid)) throw new Error(`${home} belongs to another user`);
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  await access(folder, constants.W_OK);
 }
 
 /** Whether the directory is in a temporary folder, as in a test, and a note would outlast that folder. */

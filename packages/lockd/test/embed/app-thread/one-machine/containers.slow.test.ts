@@ -124,14 +124,25 @@ test('the session of a one-off container expires while none runs', async () => {
   expect(await script('second', `console.log(String(!!(await locks.tryLock('job')))); process.exit()`)).toBe('true');
 });
 
-test.each(['await locks.close()', 'process.exit()', 'locks.unref()'])(
-  'after %s, the volume can be copied',
-  async (end) => {
-    await script('script', `await locks.withLock('job', () => {}); ${end}`);
-    expect(readdirSync(volume)).not.toContainEqual(including('socket'));
-    cpSync(volume, temporaryDirectory(), { recursive: true });
-  },
-);
+test('after close(), the volume can be copied', async () => {
+  await script('script', `await locks.withLock('job', () => {}); await locks.close()`);
+  expect(readdirSync(volume)).not.toContainEqual(including('socket'));
+  cpSync(volume, temporaryDirectory(), { recursive: true });
+});
+
+test('a host that has copied its directory stays the only host until its exit listeners have returned', async () => {
+  const host = await container('host');
+  await host.call('copyData', temporaryDirectory());
+  const mayEnd = join(temporaryDirectory(), 'end');
+  await host.call('exitSlowly', mayEnd);
+  await until('the exit to begin', () => existsSync(`${mayEnd}.exiting`));
+  const other = await container('other');
+  const token = await other.call<number>('acquire', 'report');
+  expect((await statusOf(other)).isHost).toBe(false);
+  writeFileSync(mayEnd, '');
+  await until('a takeover', async () => (await statusOf(other)).isHost);
+  expect(await other.call('cycle', 'later')).toBeGreaterThan(token);
+});
 
 test('a host that has copied its directory and lost its socket stays the only host', async () => {
   const host = await container('host');

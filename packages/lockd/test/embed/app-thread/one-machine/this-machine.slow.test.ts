@@ -1,17 +1,27 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { lockd, neighbouringPorts, until } from '@lockd/testkit';
+import { LockdProcess, lockd, neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { refuseOrchestrator, replicaWarnings } from '../../../../src/embed/app-thread/one-machine/local-checks.ts';
-import { warnOfOtherApplication } from '../../../../src/embed/app-thread/one-machine/shared-port.ts';
+import { WebSocketServer } from 'ws';
+import { refusePlatform, replicaWarnings } from '../../../../src/embed/app-thread/one-machine/local-checks.ts';
 import { parseOptions } from '../../../../src/embed/app-thread/options.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../../../src/index.ts';
 import { builtPackage, PACKAGE } from '../../../support/embedded.ts';
+import { including } from '../../helpers.ts';
 
 const cleanups: (() => unknown)[] = [];
 let options: EmbedOptions & { readonly dataDir: string; readonly port: number };
@@ -300,13 +310,40 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(await client.cluster.settled()).toBe('ready');
   });
 
-  test('embed() does not adopt the cluster of a standalone node on its port', async () => {
+  test('neither embed() nor the command sends the auth token to another listener on the port', async () => {
+    await (await embed()).close();
+    const frames: unknown[] = [];
+    const server = new WebSocketServer({ host: '127.0.0.1', port: options.port });
+    cleanups.push(() => server.close());
+    server.on('connection', (socket) => socket.on('message', (frame) => frames.push(frame)));
+    await once(server, 'listening');
+    await expect(embed()).rejects.toMatchObject({ code: 'listen' });
+    const flags = ['--peers', 'this-machine', '--port', `${options.port}`, '--data-dir', options.dataDir];
+    for (const name of ['status', 'ls']) {
+      const command = new LockdProcess([name, ...flags]);
+      expect([await command.ended(), command.stdout + command.stderr]).toEqual([69, including('does not prove')]);
+    }
+    expect(frames).toEqual([]);
+  });
+
+  test('without a socket, guests and the command reach the host through its port', async () => {
+    mkdirSync(join(options.dataDir, 'socket'), { recursive: true });
+    await (await startWorker()).call('acquire', 'invoice');
+    const guest = await embed();
+    expect(await guest.tryLock('invoice')).toBeUndefined();
+    expect(await guest.cluster.metrics()).toContain('# HELP lockd_');
+    const flags = ['--peers', 'this-machine', '--port', `${options.port}`, '--data-dir', options.dataDir];
+    const list = new LockdProcess(['ls', ...flags]);
+    expect([await list.ended(), list.stdout]).toEqual([0, including('invoice')]);
+  });
+
+  test('embed() does not adopt the cluster of a standalone node on its port, whatever its name', async () => {
     const node = await (await builtPackage()).createNode({
-      name: 'n1',
+      name: 'this-machine',
       dataDir: `${options.dataDir}2`,
       listenClient: { host: '127.0.0.1', port: options.port },
       listenPeer: { host: '127.0.0.1', port: options.port + 100 },
-      initialCluster: new Map([['n1', `127.0.0.1:${options.port + 100}`]]),
+      initialCluster: new Map([['this-machine', `127.0.0.1:${options.port + 100}`]]),
     });
     cleanups.push(() => node.stop());
     await expect(embed()).rejects.toMatchObject({ code: 'listen' });
@@ -330,49 +367,11 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     [['KUBERNETES_SERVICE_HOST'], "use peers: 'kubernetes:SELECTOR'"],
   ])('with %j set, the refusal and the warning advise replicas to %s', (variables, remedy) => {
     for (const variable of variables) vi.stubEnv(variable, 'set');
-    expect(() => refuseOrchestrator(parseOptions({ peers: 'this-machine' }).settings)).toThrow(
-      `For replicas, ${remedy}`,
-    );
-    refuseOrchestrator(parseOptions(options).settings);
+    expect(() => refusePlatform(parseOptions({ peers: 'this-machine' }).settings)).toThrow(`For replicas, ${remedy}`);
+    refusePlatform(parseOptions(options).settings);
     expect(replicaWarnings(parseOptions(options).settings, undefined).map(({ message }) => message)).toEqual([
       expect.stringContaining(`For replicas, ${remedy}`),
     ]);
-  });
-
-  test.each([
-    ['FLY_MACHINE_ID', 'Fly.io'],
-    ['RAILWAY_REPLICA_ID', 'Railway'],
-    ['RENDER', 'Render'],
-    ['VERCEL_REGION', 'Vercel'],
-    ['AWS_LAMBDA_FUNCTION_NAME', 'AWS Lambda'],
-    ['WEBSITE_INSTANCE_ID', 'Azure App Service'],
-    ['CONTAINER_APP_REPLICA_NAME', 'Azure Container Apps'],
-    ['CLOUD_RUN_JOB', 'Cloud Run'],
-  ])(
-    "with the environment variable %s set, peers: 'this-machine' warns once that replicas on the hosting platform %s do not share locks, and does not throw",
-    (variable, platform) => {
-      vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
-      vi.stubEnv(variable, 'set');
-      refuseOrchestrator(parseOptions({ peers: 'this-machine' }).settings);
-      expect(replicaWarnings(parseOptions(options).settings, undefined).map(({ message }) => message)).toEqual([
-        expect.stringContaining(`runs on ${platform}, and with peers: 'this-machine'`),
-      ]);
-    },
-  );
-
-  test("with peers: 'this-machine', embed() warns if a second application uses the default port", () => {
-    const directory = join(options.dataDir, '..');
-    vi.spyOn(process, 'cwd').mockReturnValue(join(directory, 'src'));
-    const startAs = (name: string, port?: number): void => {
-      writeFileSync(join(directory, 'package.json'), JSON.stringify({ name }));
-      warnOfOtherApplication(parseOptions({ peers: 'this-machine', dataDir: directory, port }).settings);
-    };
-    startAs('shop');
-    startAs('shop');
-    startAs('blog', 8000);
-    expect(warnings).toEqual([]);
-    startAs('blog');
-    expect(warnings).toEqual([expect.stringContaining('"blog" shares its locks and `once` records with "shop"')]);
   });
 });
 

@@ -7,8 +7,7 @@ import type { Connection, LockClient, NodeStatus } from '@lockd/client';
 import { neighbouringPorts, until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { defaultDataDir, ensureIdentity, readIdentity } from '../../../../src/embed/app-thread/directory.ts';
-import { refuseOrchestrator } from '../../../../src/embed/app-thread/one-machine/local-checks.ts';
-import { warnOfOtherApplication } from '../../../../src/embed/app-thread/one-machine/shared-port.ts';
+import { refusePlatform } from '../../../../src/embed/app-thread/one-machine/local-checks.ts';
 import { ThisMachine } from '../../../../src/embed/app-thread/one-machine/this-machine.ts';
 import { parseOptions } from '../../../../src/embed/app-thread/options.ts';
 import { portSocketEnds } from '../../../../src/embed/thread-bridge/port-socket.ts';
@@ -67,8 +66,11 @@ async function machine() {
     warnings: processWarnings(),
     port,
     /** Opens the port, as another process would. `askNode` gives its answers. */
-    listen: async () => {
-      const server = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1');
+    listen: async (response?: string) => {
+      const server = createServer((socket) => (response ? socket.resume().end(response) : socket.destroy())).listen(
+        port,
+        '127.0.0.1',
+      );
       onTestFinished(() => void server.close());
       await once(server, 'listening');
     },
@@ -148,10 +150,10 @@ describe('starting', () => {
     expect(calls).toEqual(['start', 'trim', 'stop', 'the connection was closed']);
   });
 
-  test('a standalone node on the port is a conflict', async () => {
-    const { start, listen, askNode, statusWith, startNode } = await machine();
+  test('a listener on the port that is not the host is a conflict', async () => {
+    const { start, listen, askNode, startNode } = await machine();
     await listen();
-    askNode.mockResolvedValue({ isReachable: true, status: statusWith({ name: 'n1' }) } as never);
+    askNode.mockResolvedValue({ isReachable: false, reason: 'no proof' });
     startNode.mockRejectedValue(new NodeStartError('listen', 'in use', undefined));
     await expect(start()).rejects.toThrow('in use. Choose another `port`');
   });
@@ -249,11 +251,12 @@ describe('status', () => {
   });
 
   test.each([
-    [true, 'it is frozen'],
-    [false, 'it runs in another container'],
-  ])('explains a locked directory (port open: %s)', async (isOpen, reason) => {
+    ['', 'it is frozen'],
+    ['HTTP/1.1 404 Not Found\r\n\r\n', 'or another version of lockd'],
+    [undefined, 'it runs in another container'],
+  ])('explains a locked directory (response of the port: %j)', async (response, reason) => {
     const { start, startNode, listen, askNode } = await machine();
-    if (isOpen) await listen();
+    if (response !== undefined) await listen(response);
     askNode.mockResolvedValue({ isReachable: false, reason: 'no response' });
     startNode.mockRejectedValue(new NodeStartError('data-directory', '', { code: 'STORAGE_LOCKED' }));
     const instance = await start();
@@ -266,27 +269,26 @@ describe('status', () => {
 
 describe('mistakes', () => {
   test.each([
-    [['KUBERNETES_SERVICE_HOST'], true],
-    [['K_SERVICE'], true],
-    [['DYNO'], true],
-    [['ECS_CONTAINER_METADATA_URI_V4'], true],
-    [['RENDER', 'KUBERNETES_SERVICE_HOST'], true],
-    [['FLY_MACHINE_ID'], false],
-    [['RAILWAY_REPLICA_ID'], false],
-    [['VERCEL_REGION'], false],
-    [['AWS_LAMBDA_FUNCTION_NAME'], false],
-    [['WEBSITE_INSTANCE_ID'], false],
-    [['CONTAINER_APP_REPLICA_NAME'], false],
-    [['CLOUD_RUN_JOB'], false],
-    [['container'], false],
-  ])('a platform with %j causes a warning (needs `dataDir`: %s)', async (variables, isRefused) => {
+    [['KUBERNETES_SERVICE_HOST'], [true, false]],
+    [['K_SERVICE'], [true, false]],
+    [['DYNO'], [true, false]],
+    [['ECS_CONTAINER_METADATA_URI_V4'], [true, false]],
+    [['RENDER'], [true, false]],
+    [['FLY_MACHINE_ID'], [true, false]],
+    [['RAILWAY_REPLICA_ID'], [true, false]],
+    [['WEBSITE_INSTANCE_ID'], [true, false]],
+    [['CONTAINER_APP_REPLICA_NAME'], [true, false]],
+    [['CLOUD_RUN_JOB'], [true, false]],
+    [['VERCEL_REGION'], [true, true]],
+    [['AWS_LAMBDA_FUNCTION_NAME'], [true, true]],
+    [['container'], [false, false]],
+  ])('a platform with %j causes a warning (refused without and with `dataDir`: %j)', async (variables, refusals) => {
     const { start, warnings, dataDir } = await machine();
     vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
     for (const name of variables) vi.stubEnv(name, '1');
-    const refuses = async (more: object) =>
-      refuseOrchestrator(parseOptions({ peers: 'this-machine', ...more }).settings);
+    const refuses = async (more: object) => refusePlatform(parseOptions({ peers: 'this-machine', ...more }).settings);
     const outcomes = await Promise.allSettled([refuses({}), refuses({ dataDir })]);
-    expect(outcomes.map(({ status }) => status === 'rejected')).toEqual([isRefused, false]);
+    expect(outcomes.map(({ status }) => status === 'rejected')).toEqual(refusals);
     await start();
     expect(warnings).toEqual([including(variables[0] ?? '')]);
   });
@@ -302,14 +304,13 @@ describe('mistakes', () => {
     expect(status.warnings).toEqual(warnings);
   });
 
-  test('a second application on the default port causes a warning', () => {
-    const [dataDir, warnings] = [temporaryDirectory(), processWarnings()];
-    vi.spyOn(process, 'cwd').mockReturnValue(join(dataDir, 'src'));
-    for (const [name, port] of [['shop'], ['shop'], ['wiki', 7000], ['blog']] as const) {
-      writeFileSync(join(dataDir, 'package.json'), JSON.stringify({ name }));
-      warnOfOtherApplication(parseOptions({ peers: 'this-machine', dataDir, port }).settings);
-    }
-    expect(warnings).toEqual([expect.stringMatching(/^"blog" .* with "shop"/)]);
+  test("a platform's refusal names the default directory, and Vercel's development server is no platform", () => {
+    stubContainer(undefined);
+    const { settings } = parseOptions({ peers: 'this-machine' });
+    vi.stubEnv('VERCEL_REGION', 'dev1');
+    refusePlatform(settings);
+    vi.stubEnv('RENDER', 'true');
+    expect(() => refusePlatform(settings)).toThrow(`\`dataDir: ${JSON.stringify(settings.dataDir)}\``);
   });
 });
 

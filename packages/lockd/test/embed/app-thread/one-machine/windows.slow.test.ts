@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { LockdProcess, neighbouringPorts, until } from '@lockd/testkit';
-import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import type { InstanceStatus } from '../../../../src/index.ts';
 import { startWorker } from '../../../support/embed-worker.ts';
-import { builtPackage, PACKAGE } from '../../../support/embedded.ts';
+import { PACKAGE } from '../../../support/embedded.ts';
 
 const NODE_OPTIONS = `--import=${new URL('windows.mjs', import.meta.url).href}`;
 
@@ -34,14 +34,11 @@ describe('lockd under the simulated restrictions of Windows', () => {
     const { dataDir } = await host.call<InstanceStatus>('status');
     expect(dataDir).toContain(join('AppData', 'Local', 'lockd', `this-machine-${options.port}`));
 
-    const client = await (await builtPackage()).embed({ ...options, dataDir, releaseTimeout: 200 });
-    onTestFinished(() => client.close());
     const fillLog = async (): Promise<boolean> => {
-      await Promise.all(Array.from({ length: 500 }, (_, at) => client.withLock(`${at}`.padEnd(500, 'x'), () => {})));
+      await other.call('fillLog');
       return readdirSync(join(dataDir, 'raft')).some((name) => /^snapshot-(?!.*\.tmp$)/.test(name));
     };
     await until('a snapshot', fillLog, FILL_MS);
-    await client.close();
 
     host.child.kill('SIGKILL');
     expect(await other.call<number>('cycle', 'next')).toBeGreaterThan(token);

@@ -52,6 +52,23 @@ class Machines {
     }
   }
 
+  /** Starts without data and without notes, as in new containers. */
+  async replace() {
+    this.#notes.clear();
+    await this.restart(ABC, '/1', 'unmounted');
+    return this.healthy();
+  }
+
+  /** Follows the advice for a cluster that is lost for good. */
+  async initAgain() {
+    await this.fleet.until(
+      () => this.reports.every(({ reason }) => reason?.includes('no instance has that data')),
+      5000,
+    );
+    await this.fleet.init({ pauseMs: 0 });
+    return this.healthy();
+  }
+
   /** Resolves to the cluster in which all are voters. */
   async healthy() {
     await this.fleet.until(
@@ -107,32 +124,31 @@ test('in a rolling deploy into a new folder, and in its rollback, each instance 
   }
 });
 
-test('instances without their volumes warn at once, and going back during the countdown keeps the cluster', {
+test('instances without their volumes warn at once, create no cluster, and resume with the volumes', {
   tags: 'thorough',
 }, async () => {
   const { machines, fleet, first } = await Machines.founded();
   await machines.restart(ABC, '/1', 'unmounted');
   expectWarnings(machines, `starts in /1 without data, but last ran there with cluster ${first.id}$`);
-  await fleet.time.pass(1000);
-  expectWarnings(machines, `^LOCKD_CREATING_CLUSTER: .*${first.id}.* in 18 s.*stop all instances.* was /1$`);
-  await fleet.time.pass(16_000);
+  await fleet.time.pass(60_000);
+  for (const { cluster, reason } of machines.reports) {
+    expect(cluster).toBeNull();
+    expect(reason).toMatch(
+      new RegExp(`a:7101 last ran with cluster ${first.id} in /1.*--from FILE.*init --pause 18s$`),
+    );
+  }
   await machines.restart(ABC, '/1');
   expect(await machines.healthy()).toEqual(first);
   expectWarnings(machines);
 });
 
-test('after a deploy to all machines at once, and after its rollback, the advice is to restore', {
+test('after a new cluster and a rollback to the old directories, the advice is to restore', {
   tags: 'thorough',
 }, async () => {
   const { machines, first } = await Machines.founded();
   await machines.restart(ABC, '/2');
-  const second = await machines.healthy();
-  const loss = `^LOCKD_NEW_CLUSTER: .* lacks .*${first.id}, which [abc]:7101 had in /1. Do not start.*restore`;
-  expectWarnings(machines, 'starts in /2 without data', 'stop all instances', loss);
-  expect(machines.reports[0]?.warnings).toEqual([expect.not.stringContaining(EXPECTED_AT_FIRST)]);
-  await machines.restart(ABC, '/2');
-  await machines.healthy();
-  expectWarnings(machines, loss);
+  const second = await machines.initAgain();
+  expectWarnings(machines, 'starts in /2 without data');
 
   await machines.restart(ABC, '/1');
   await machines.healthy();
@@ -143,15 +159,15 @@ test('after a deploy to all machines at once, and after its rollback, the advice
   );
 });
 
-test('a note that arrives late delays no founding, and still reports the loss', { tags: 'thorough' }, async () => {
-  const { machines, fleet, first } = await Machines.founded();
+test('no cluster is created before the notes have been read', { tags: 'thorough' }, async () => {
+  const { machines, fleet } = await Machines.founded();
   let arrive = (): void => {};
   await machines.restart(ABC, '/2', 'mounted', new Promise((resolve) => (arrive = resolve)));
-  await machines.healthy();
-  expectWarnings(machines, 'no cluster exists yet.* in 1[45] s', EXPECTED_AT_FIRST);
+  await fleet.time.pass(30_000);
+  expect(machines.reports[0]).toMatchObject({ cluster: null, reason: including('has not read yet') });
   arrive();
-  await fleet.time.pass(1);
-  expectWarnings(machines, 'starts in /2 without data', `It lacks .*${first.id}`);
+  await machines.initAgain();
+  expectWarnings(machines, 'starts in /2 without data');
 });
 
 test('if two instances without data take the quorum away, their old directories bring it back', {
@@ -180,11 +196,7 @@ test.each([
   const { id, firstIndex, name, ...found } = { ...last, hasDataElsewhere: false, ...change };
   const note = { ...found, uses: [last, { ...last, id: 'stale', firstIndex: 7 }], write: async () => {} };
   const codes: string[] = [];
-  const warnings = new DirectoryWarnings(
-    'a:7101',
-    { wallMs: () => 0, after: () => () => {} },
-    (code) => void codes.push(code),
-  );
+  const warnings = new DirectoryWarnings({ wallMs: () => 0, after: () => () => {} }, (code) => void codes.push(code));
   await warnings.onStart({ name, cluster: { id, firstIndex, family: 'list', replaces: null } }, Promise.resolve(note));
   expect(codes).toHaveLength(count);
 });
@@ -192,15 +204,13 @@ test.each([
 describe('directories of two clusters', { tags: 'thorough' }, () => {
   async function stoppedBy(event: string) {
     const { machines, fleet, first: earlier } = await Machines.founded();
-    await machines.restart(ABC, '/1', 'unmounted');
-    const later = await machines.healthy();
+    const later = await machines.replace();
     if (event === 'one stale directory') {
       await machines.restart(ABC, '/1');
       await machines.healthy();
       await machines.restart(['c'], '/1', 'unmounted');
     } else {
       for (const host of ['a', 'b']) machines.kill(host);
-      await fleet.time.pass(3000);
       await machines.restart(['a', 'b'], '/1');
     }
     // LOCKD_NOT_READY quotes the reason only once, after 10 s.

@@ -31,7 +31,7 @@ async function noted() {
   const dataDir = join(home, 'old');
   mkdirSync(join(dataDir, 'member'), { recursive: true });
   const uses = [{ id: 'one', firstIndex: 1, name: null, dataDir }];
-  await (await open(home, dataDir))?.write(uses);
+  await (await open(home, dataDir))?.write?.(uses);
   return { home, dataDir, uses, folder: join(lockdDirectoryIn(home), 'last-cluster') };
 }
 
@@ -75,14 +75,14 @@ test('a missing home directory and a failed write are no errors', async () => {
   for (const missing of [undefined, join(home, 'missing')]) expect(await open(missing, dataDir)).toBeUndefined();
   const note = (await open(home, dataDir)) ?? expect.unreachable();
   rmSync(folder, { recursive: true });
-  await expect(note.write(uses)).resolves.toBeUndefined();
+  await expect(note.write?.(uses)).resolves.toBeUndefined();
 });
 
-test('a read-only note is ignored, unless the user can write it anyway', async () => {
+test('a read-only note is read, but not written', async () => {
   const { home, dataDir, folder, uses } = await noted();
   chmodSync(folder, 0o500);
   const note = await open(home, dataDir);
   chmodSync(folder, 0o700);
   const ignoresModes = (process.geteuid?.() ?? 0) === 0;
-  expect(note?.uses).toEqual(ignoresModes ? uses : undefined);
+  expect([note?.uses, note?.write !== undefined]).toEqual([uses, ignoresModes]);
 });

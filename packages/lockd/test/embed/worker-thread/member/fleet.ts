@@ -52,7 +52,7 @@ export class Fleet {
   readonly warnings: string[] = [];
   readonly #operator = this.#partyAt('operator');
   /** The option of the instances that start from now on. */
-  minVoters: 3 | undefined;
+  minVoters: 1 | 3 | undefined;
   /** The output of the last `init`. */
   initLines: string[] = [];
   onInitLine: ((line: string) => void) | undefined;

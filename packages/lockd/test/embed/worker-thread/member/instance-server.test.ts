@@ -166,7 +166,7 @@ test('an instance with autoInit warns if its note in the home directory names an
   replaceBuiltin(os, 'homedir', () => home);
   const configuration = { ...(await configure()), dataDir: home };
   const note = await openNote({ ...configuration, home }, silentLogger);
-  await note?.write([{ id: 'lost', firstIndex: 1, dataDir: '/earlier', name: 'a' }]);
+  await note?.write?.([{ id: 'lost', firstIndex: 1, dataDir: '/earlier', name: 'a' }]);
   const warnings: string[] = [];
   const server = await startListServer(
     { ...configuration, fixedPeers: [`wss://${host}:${configuration.address.port}`] },

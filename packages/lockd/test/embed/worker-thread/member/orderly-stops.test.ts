@@ -18,6 +18,7 @@ async function shutDown({ controller, kill }: Instance, withinMs?: number): Prom
 }
 
 test('a quiet cluster does not shrink onto a leader whose disk has stalled', async () => {
+  fleet.minVoters = 1;
   const [a, b, c] = await fleet.cluster('a', 'b', 'c');
   await fleet.time.pass(3000);
   a.volume.member?.disk.holdSyncs();
@@ -50,8 +51,8 @@ describe('minVoters: 3', () => {
   });
 
   test.each([
-    [3, undefined, 'b-\\d+ or c'],
-    [undefined, 3, 'a'],
+    [3, 1, 'b-\\d+ or c'],
+    [1, 3, 'a'],
   ] as const)("the leader's value (%s) decides, and it warns of the others' (%s)", async (own, others, named) => {
     fleet.minVoters = own;
     const [a] = await fleet.cluster('a');
@@ -61,7 +62,7 @@ describe('minVoters: 3', () => {
     expect(a.report().warnings.join()).toMatch(new RegExp(`differ in .minVoters.* leader is ${named}-\\d+\\.`));
     expect(a.report().warnings).toContainEqual(expect.stringMatching(/Give all instances the same value$/));
     await fleet.finish(b.controller.leave(60_000));
-    expect(b.controller.hasLeft).toBe(own === undefined);
+    expect(b.controller.hasLeft).toBe(own === 1);
   });
 });
 

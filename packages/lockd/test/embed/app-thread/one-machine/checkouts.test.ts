@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { registerCheckout, warnOfOtherApplication } from '../../../../src/embed/app-thread/one-machine/shared-port.ts';
+import { refuseBesideProduction, registerCheckout } from '../../../../src/embed/app-thread/one-machine/checkouts.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { including, processWarnings, temporaryDirectory } from '../../helpers.ts';
 
@@ -9,7 +9,7 @@ function setUp() {
   const [root, dataDir, warnings] = [temporaryDirectory(), temporaryDirectory(), processWarnings()];
   const clock = new FakeClock();
   /** Takes the folder, `git` or `copy`, and optionally NODE_ENV. Resolves with a function that ends the process. */
-  const startIn = (description: string, { name = 'shop', prefix = '' } = {}): Promise<() => void> => {
+  const startIn = async (description: string, { name = 'shop', prefix = '' } = {}): Promise<() => void> => {
     const [path = '', kind, environment] = description.split(' ');
     const folder = join(root, path, 'server');
     mkdirSync(folder, { recursive: true });
@@ -17,6 +17,8 @@ function setUp() {
     if (kind === 'git') writeFileSync(join(root, path, '.git'), '');
     vi.stubEnv('NODE_ENV', environment);
     vi.spyOn(process, 'cwd').mockReturnValue(folder);
+    // The working directory is that of the last call, once this has awaited anything.
+    if (environment !== undefined) await refuseBesideProduction({ dataDir, port: 7000 }, prefix, clock);
     return registerCheckout({ dataDir, port: 7000 }, prefix, clock);
   };
   const pass = async (minutes: number): Promise<void> => {
@@ -33,7 +35,7 @@ test.each([
   ['two development servers', 1, ['a git development', 'b git development']],
   ['a working tree inside another', 1, ['a git', 'a/trees/b git']],
   ['a working tree beside production', 1, ['a git production', 'b git']],
-  ['staging beside production', 1, ['a copy production', 'b copy staging']],
+  ['production beside staging', 1, ['a copy staging', 'b copy production']],
   ['a script without NODE_ENV in a new release', 0, ['v1 copy production', 'v2 copy']],
   ['a build inside its working tree', 0, ['a git development', 'a/build copy production']],
   ['another NODE_ENV in one folder', 0, ['a copy development', 'a copy production']],
@@ -41,6 +43,16 @@ test.each([
   const { warnings, startIn } = setUp();
   for (const start of starts) await startIn(start);
   expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^"shop" in .* with its checkout in /)));
+});
+
+test.each(['staging', 'test', 'development'])('a %s checkout beside production is refused', async (environment) => {
+  const { root, records, startIn } = setUp();
+  await startIn('a copy production');
+  const { message } = (await startIn(`b copy ${environment}`).catch((error: unknown) => error)) as Error;
+  expect(message).toContain(`production checkout in ${join(root, 'a')}`);
+  expect(readdirSync(records)).toHaveLength(1);
+  rmSync(message.split('delete ')[1] ?? '');
+  await startIn(`b copy ${environment}`);
 });
 
 test('the warning names the shared data directory, because the ports may differ', async () => {
@@ -137,7 +149,7 @@ test('a deleted working directory does not prevent the start', async () => {
   vi.spyOn(process, 'cwd').mockImplementation(() => {
     throw new Error('ENOENT');
   });
-  warnOfOtherApplication(settings);
+  await refuseBesideProduction(settings, '', new FakeClock());
   await registerCheckout(settings, '', new FakeClock());
   expect(readdirSync(settings.dataDir)).toEqual([]);
 });

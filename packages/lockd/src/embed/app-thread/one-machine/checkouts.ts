@@ -1,44 +1,42 @@
-/** Detects two applications, or two checkouts of one, that share their locks with `peers: 'this-machine'`. */
+/** Detects two checkouts of one application that share their locks with `peers: 'this-machine'`. */
 
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { printableJson, warnOnce } from '@lockd/client/protocol';
+import { ConfigurationError } from '../../../config/config.ts';
 import type { Clock } from '../../../support/clock.ts';
-import { THIS_MACHINE_PORT } from '../../discovery/peers.ts';
-import { recordOnce } from '../directory.ts';
 import type { InstanceSettings } from '../options.ts';
+import { currentPackage, type Package, workingTreeOf } from './packages.ts';
 
 const MINUTE_MS = 60_000;
 const REFRESH_MS = 5 * MINUTE_MS;
 const FORGET_MS = 60 * MINUTE_MS;
+const FOLDER = 'checkouts';
 
 type Port = Pick<InstanceSettings, 'dataDir' | 'port'>;
 
-interface Application {
-  readonly name: string;
-  /** The folder of package.json. */
-  readonly folder: string;
-}
-
-interface Checkout extends Application {
+interface Checkout extends Package {
   readonly prefix: string;
   readonly workingTree: string | undefined;
   readonly environment: string | undefined;
   readonly seenAt: number;
 }
 
-/** Records the first application that uses the default port, and warns any other one. Throws file system errors. */
-export function warnOfOtherApplication({ dataDir, port }: Port): void {
-  // Applications that set the same port share it on purpose.
-  const name = port === THIS_MACHINE_PORT ? currentApplication()?.name : undefined;
-  if (name === undefined) return;
-  const first = recordOnce(dataDir, 'application', name);
-  if (first !== name)
-    warnOnce(
-      'LOCKD_SHARED_PORT',
-      `${printableJson(name)} shares its locks and \`once\` records with ${printableJson(first)}, because both use the default port ${port}. Give each application its own \`port\`. If the package was renamed, delete ${join(dataDir, 'application')}`,
+/**
+ * Rejects with a {@link ConfigurationError} in a test or staging checkout, if a production checkout of this application
+ * has recently used the data directory. Production itself is never refused.
+ */
+export async function refuseBesideProduction({ dataDir, port }: Port, prefix: string, clock: Clock): Promise<void> {
+  const own = currentCheckout(prefix, clock);
+  if (own?.environment === undefined || own.environment === 'production') return;
+  const directory = join(dataDir, FOLDER);
+  const others = await otherCheckouts(directory, own).catch(() => []);
+  const other = others.find((each) => each.environment === 'production' && whyNoDeploy(own, each) !== undefined);
+  if (other !== undefined)
+    throw new ConfigurationError(
+      `NODE_ENV is ${printableJson(own.environment)} here, but port ${port} has the locks, schedules and \`once\` records of the production checkout in ${other.folder}, whose jobs this process would take. Give this checkout its own \`port\`, and its own \`dataDir\` if that is set. If it replaces that checkout, stop that one, and delete ${join(directory, fileOf(other))}`,
     );
 }
 
@@ -48,21 +46,14 @@ export function warnOfOtherApplication({ dataDir, port }: Port): void {
  * returned function is called. Never rejects.
  */
 export async function registerCheckout({ dataDir, port }: Port, prefix: string, clock: Clock): Promise<() => void> {
-  const application = currentApplication();
-  if (application === undefined) return () => {};
-  const directory = join(dataDir, 'checkouts');
-  const own: Checkout = {
-    ...application,
-    prefix,
-    workingTree: nearest(application.folder, (folder) => (existsSync(join(folder, '.git')) ? folder : undefined)),
-    environment: process.env['NODE_ENV'] || undefined,
-    seenAt: clock.wallMs(),
-  };
+  const own = currentCheckout(prefix, clock);
+  if (own === undefined) return () => {};
+  const directory = join(dataDir, FOLDER);
   let cancel: () => void;
   const refresh = (): Promise<void> => {
     // oxlint-disable-next-line typescript/no-misused-promises -- it never rejects, and a fake clock can await it
     cancel = clock.after(REFRESH_MS, refresh);
-    // The records serve only this warning, so a full disk must not stop the application.
+    // The records only detect mistakes, so a full disk must not stop the application.
     return writeRecord(directory, { ...own, seenAt: clock.wallMs() }).catch(() => {});
   };
   // Writing comes first, so that at least one of two simultaneous starts finds the other.
@@ -121,26 +112,15 @@ async function otherCheckouts(directory: string, own: Checkout): Promise<Checkou
   return others;
 }
 
-function currentApplication(): Application | undefined {
-  try {
-    return nearest(process.cwd(), applicationIn);
-  } catch {
-    // The working directory was deleted.
-    return undefined;
-  }
-}
-
-function applicationIn(folder: string): Application | undefined {
-  try {
-    const { name } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { readonly name?: unknown };
-    return typeof name === 'string' && name.trim() !== '' ? { name: name.trim(), folder } : undefined;
-  } catch {
-    // This folder has no readable package.json.
-    return undefined;
-  }
-}
-
-/** Returns the first result of `find` for `folder` and the folders above it. */
-function nearest<Found>(folder: string, find: (folder: string) => Found | undefined): Found | undefined {
-  return find(folder) ?? (dirname(folder) === folder ? undefined : nearest(dirname(folder), find));
+function currentCheckout(prefix: string, clock: Clock): Checkout | undefined {
+  const application = currentPackage();
+  return (
+    application && {
+      ...application,
+      prefix,
+      workingTree: workingTreeOf(application.folder),
+      environment: process.env['NODE_ENV'] || undefined,
+      seenAt: clock.wallMs(),
+    }
+  );
 }
