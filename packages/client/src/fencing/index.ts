@@ -5,6 +5,7 @@
 export { FenceConflict, isRetryable, StaleToken } from './errors.ts';
 export {
   type FencedLock,
+  type FencedLockSet,
   type Guarded,
   type Query,
   type SqlFence,

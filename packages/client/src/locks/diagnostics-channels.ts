@@ -69,7 +69,7 @@ export interface SkippedMessage {
    * - `gap`: no instance was running, or could get the lock.
    * - `long-run`: an earlier run was still in progress.
    * - `missed`: the tick was older than `catchUp`.
-   * - `crashed`: two runs of the tick crashed or lost their lock.
+   * - `crashed`: too many runs of the tick crashed or lost their lock.
    * - `new-cluster`: the cluster is younger than the tick, which an earlier cluster may or may not have run.
    */
   readonly cause: 'gap' | 'long-run' | 'missed' | 'crashed' | 'new-cluster';

@@ -42,10 +42,11 @@ test('election.run() keeps campaigning while the cluster is unavailable', async 
   expect(running).toEqual({ state: 'fulfilled', value: 'elected' });
 });
 
-test('election.run() ends when its signal aborts, the client closes, or its callback throws', async () => {
+test('election.run() ends when its signal aborts, the client closes, or onError throws', async () => {
   const { world, cluster, client } = await connected();
   const failure = new Error('mine');
-  const failing = outcome(client.election('cron').run(() => Promise.reject(failure)));
+  const onError = (error: unknown) => Promise.reject(error as Error);
+  const failing = outcome(client.election('cron').run({ onError }, () => Promise.reject(failure)));
   await world.settle();
   expect(failing).toEqual({ state: 'rejected', error: failure });
   expect(cluster.holder('cron')).toBeUndefined();

@@ -150,18 +150,15 @@ test('a function may return a watch', async () => {
 });
 
 describe('a leader', () => {
-  test.each<[string, (term: HeldLock) => unknown]>([
-    ['returned', nothing],
-    ['returned', ({ signal }) => AbortSignal.any([signal]).addEventListener('abort', nothing)],
-    ['thrown', refuse],
-  ])('whose function has %s unasked warns once, and its signal does not abort', async (how, lead) => {
+  test('whose function has returned unasked warns once, and its signal aborts', async () => {
     const { world, client, warnings } = await setUp();
     const terms: HeldLock[] = [];
-    for (const name of ['a', 'a', 'b']) outcome(client.election(name).run((term) => terms.push(term) && lead(term)));
+    for (const name of ['a', 'a', 'b']) outcome(client.election(name).run((term) => void terms.push(term)));
     await world.settle();
-    expect(warnings()).toEqual([expect.stringMatching(`^LOCKD_LEADER_RETURNED .* "a" has ${how}.*await term.release`)]);
-    expect(terms.map(({ signal }) => signal.aborted)).toEqual([false, false, false]);
-    expect(terms.flatMap(({ signal }) => Object.getOwnPropertyNames(signal))).toEqual([]);
+    expect(warnings()).toEqual([
+      expect.stringMatching(/^LOCKD_LEADER_RETURNED .* "a" has returned.*await term.release/),
+    ]);
+    expect(terms.map(({ signal }) => signal.reason.reason)).toEqual(['resigned', 'resigned', 'resigned']);
   });
 
   test('that releases its term resigns with its result, and without a warning', async () => {
@@ -196,8 +193,8 @@ describe('a leader', () => {
       for (;;) await client.withLock('ledger', { wait: 500 }, nothing).catch(isCaught ? nothing : undefined);
     });
     await world.advance(6000);
-    const warning = expect.stringMatching(/^LOCKD_LEADER_RESTARTS .*"a".*LOCKD_WAIT_TIMEOUT \("ledger"/);
-    expect(warnings()).toEqual(isCaught ? [] : [warning]);
+    const warning = expect.stringMatching(/^LOCKD_UNHANDLED_ERROR .*"a".*"ledger" was not granted/s);
+    expect(warnings()).toEqual(isCaught ? [] : [warning, warning, warning]);
   });
 
   test('that often loses its own lock causes no warning', async () => {

@@ -12,10 +12,12 @@ import {
   noteOf,
   printable,
   type ReservationInfo,
+  rateNameOf,
 } from '@lockd/client/protocol';
 import { counted } from '../support/counted.ts';
 import { durationText, elapsedText } from '../support/duration-text.ts';
 import { shellWord } from '../support/shell-word.ts';
+import { limiterOf } from './limiter-text.ts';
 import { ownerText } from './owner-text.ts';
 
 /** Maximum number of locks to follow in a chain of waiting holders. */
@@ -74,6 +76,8 @@ export interface Chain {
    * keeps a holder from releasing its lock.
    */
   readonly isDeadlock: boolean;
+  /** The state of the semaphore with the recent starts, if the inspected lock is a limiter with a rate. */
+  readonly rate: NameInfo | undefined;
 }
 
 /** Follows the wait-for graph from a lock: to the lock that its holder waits for, and so on. */
@@ -91,7 +95,9 @@ export async function chainFrom(name: string, inspect: (name: string) => Promise
   // changed, all of them existed at the same time.
   if (cycle.some(({ index }) => index !== cycle[0]?.index))
     for (const info of cycle) isDeadlock &&= isSameLink(linkOf(info), linkOf(await inspect(info.name)));
-  return { names, isDeadlock };
+  // A credential may see the limiter, but not its rate.
+  const hasRate = names[0] !== undefined && limiterOf(names[0])?.rate !== undefined;
+  return { names, isDeadlock, rate: hasRate ? await inspect(rateNameOf(name)).catch(() => undefined) : undefined };
 }
 
 /**
@@ -171,7 +177,8 @@ export function explain(names: readonly NameInfo[], nowMs: number, isDeadlock = 
     ...limitOf(info),
     ...queueOf(info, since),
     ...pollsOf(info),
-    ...holderWaitsOf(info),
+    // Every instance of a limiter has further requests in its queues.
+    ...(limiterOf(info) === undefined || linkOf(info) !== undefined ? holderWaitsOf(info) : []),
   ]);
   if (names[0] !== undefined) sentences.push(...jobsOf(names[0]), ...latchWaitersOf(names[0], since));
   const advice = 'these locks in a consistent order, or with acquireAll.';
@@ -188,9 +195,11 @@ export function explain(names: readonly NameInfo[], nowMs: number, isDeadlock = 
 }
 
 /** Names the source of a semaphore's limit. */
-function limitOf({ limit, semaphore, holders, waiters }: NameInfo): string[] {
+function limitOf(info: NameInfo): string[] {
+  const { limit, semaphore, holders, waiters } = info;
   if (semaphore?.limitFrom === undefined || limit === null) return [];
   const { limitFrom, largestLimit, session, handle } = semaphore;
+  if (largestLimit <= limit && limiterOf(info) !== undefined) return [];
   const owner = [...holders, ...waiters].find((each) => each.session === session && each.handle === handle);
   const source = {
     holder: `the holder ${owner === undefined ? `with session ${session}` : ownerText(owner)}`,
@@ -252,7 +261,7 @@ function needOf(
   }
   if (holder !== undefined && holder.mode !== 'exclusive' && mode !== holder.mode)
     return `needs ${mode === 'permit' ? 'a permit' : `the lock in ${mode} mode`}, so all holders must release first`;
-  return isStandby === true ? `waits ${STANDBY}` : undefined;
+  return isStandby === true && limiterOf(info) === undefined ? `waits ${STANDBY}` : undefined;
 }
 
 function holderWaitsOf(info: NameInfo): string[] {
@@ -317,7 +326,8 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
     const held = since(holder.since);
     const permits = holder.permits === undefined ? '' : ` with ${holder.permits} permits`;
     const others = info.holderCount > 1 ? `, and by ${info.holderCount - 1} more` : '';
-    const limit = info.limit === null ? '' : ` It is a semaphore with ${counted(info.limit, 'permit')}.`;
+    const isSemaphore = info.limit !== null && limiterOf(info) === undefined;
+    const limit = isSemaphore ? ` It is a semaphore with ${counted(info.limit, 'permit')}.` : '';
     const revoked = forced === undefined ? '' : ` A permit is in ${forced}.`;
     const gone =
       holder.isDisconnected === true

@@ -1,4 +1,7 @@
-import { type Identity, metadataWords, type Owner, printable } from '@lockd/client/protocol';
+import { type Identity, LIMITER_METADATA, metadataWords, type Owner, printable } from '@lockd/client/protocol';
+
+/** `explainLimiter` puts these into words. */
+const MARKS: readonly string[] = Object.values(LIMITER_METADATA);
 
 /**
  * Describes a holder, waiter or session for people, such as
@@ -20,6 +23,7 @@ export function ownerWords({ metadata = {}, identity = {} }: Owner): readonly st
   // Omit the metadata `host` and `pid` if they repeat the identity, as they do for `lockd run` and many applications.
   const own = Object.entries(metadata).filter(
     ([key, value]) =>
+      !MARKS.includes(key) &&
       !((key === 'host' && value === identity.host) || (key === 'pid' && value === identity.pid?.toString())),
   );
   return [...identityWords(identity), ...metadataWords(Object.fromEntries(own))];

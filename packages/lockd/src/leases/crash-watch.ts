@@ -178,7 +178,7 @@ function expiryCommands({ id, epoch, identity, attachment }: Session, term: numb
 }
 
 /**
- * Keeps the locks of ticks reserved until the session would have expired. A tick fails at its second crash, and a
+ * Keeps the locks of ticks reserved until the session would have expired. A tick can fail at its second crash, and a
  * deploy that kills one worker after another would otherwise cause both.
  *
  * The node re-enters each lock with a `lockDelay`, on behalf of the dead client. A delay that the client set in advance

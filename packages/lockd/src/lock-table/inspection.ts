@@ -14,6 +14,7 @@ import {
   withGrace,
 } from '@lockd/client/protocol';
 import { keyedMark, limitInUse, metadataOf } from './apply/acquire.ts';
+import { mayHideExtend } from './apply/deadlines.ts';
 import { grantDetail } from './apply/grants.ts';
 import { reservationInfo } from './apply/reservation-info.ts';
 import { MODE } from './commands/definitions.ts';
@@ -24,7 +25,7 @@ import { LATCH_QUEUE_PREFIX, latchKey } from './state/latches.ts';
 import { type LockRequest, limitOf, modeName, partsOf } from './state/lock-request.ts';
 import { type NameRecord, POSITIONS_COUNTED } from './state/name-record.ts';
 import type { Completion, CompletionList, TableState } from './state/state.ts';
-import { restMs } from './state/steps.ts';
+import { restMs, restOfLeaseMs } from './state/steps.ts';
 import { blockedName, type ReadWork, semaphoreInfo, waitsOf } from './wait-causes.ts';
 
 /** Maximum number of holders, and of waiters, that `inspect` returns for a lock. `list` returns fewer per lock. */
@@ -408,7 +409,10 @@ function shownHolder(state: TableState, holder: LockRequest, room: Room, isFirst
 
 function shownLease(state: TableState, { session, extra }: LockRequest): Pick<HolderInfo, 'restMs'> {
   if (!(session instanceof KeyedLock) || extra === undefined || extra.leaseMs === 0) return {};
-  return { restMs: restMs(state, withGrace(extra.leaseMs), extra.countedStep) };
+  const { leaseMs, countedStep } = extra;
+  const shownMs = restMs(state, withGrace(leaseMs), countedStep);
+  if (!mayHideExtend(state, session.id)) return { restMs: shownMs };
+  return { restMs: Math.max(shownMs, withGrace(restOfLeaseMs(state, leaseMs, countedStep))) };
 }
 
 /** Joins the metadata of the session and of the request. If both have the same key, the request's value is shown. */

@@ -274,3 +274,17 @@ test('a running node applies access file changes: it accepts an added credential
   for (const prefix of ['a/*', '--admin'])
     expect(await lockd('credential', 'a', '--force', prefix)).toMatchObject({ code: 64, stdout: '' });
 });
+
+test('a limiter and a checkout need only the right to use their names', async () => {
+  const { client } = await setUp(1, {}, { shop: { use: ['app:payments', 'app:seat:1'] } });
+  const locks = await client('shop', { prefix: 'app:' });
+  const hold = await locks.keyed.acquire('seat:1', { lease: '1m' });
+  const pay = (name: string, per: '1s' | '1h') => locks.limiter(name, { rate: 5, per }).run(() => per);
+  expect(await locks.keyed.withLock(hold, () => Promise.all([pay('payments', '1s'), pay('payments-2', '1h')]))).toEqual(
+    ['1s', '1h'],
+  );
+  await expect(pay('mail', '1s')).rejects.toMatchObject({
+    code: 'LOCKD_UNAUTHORIZED',
+    message: expect.stringMatching(/use.*app:mail/),
+  });
+});

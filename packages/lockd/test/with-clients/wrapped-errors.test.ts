@@ -24,7 +24,10 @@ async function request(signal: AbortSignal, wrap: (reason: unknown) => unknown =
   throw wrap(signal.reason);
 }
 
-/** Starts a candidate whose promise nobody handles. `lead` is its first term. Later terms last until the abort. */
+/**
+ * Starts a candidate whose `onError` throws, and whose promise nobody handles. `lead` is its first term. Later terms last
+ * until the abort.
+ */
 async function campaign(lead: (term: HeldLock, locks: LockClient, other: LockClient) => unknown) {
   const scene = await setUp();
   const { cluster, a, b } = scene;
@@ -33,7 +36,10 @@ async function campaign(lead: (term: HeldLock, locks: LockClient, other: LockCli
   process.on('unhandledRejection', listener);
   onTestFinished(() => void process.off('unhandledRejection', listener));
   let terms = 0;
-  const running = a.election('poller').run((term) => (++terms === 1 ? lead(term, a, b) : once(term.signal, 'abort')));
+  const onError = (error: unknown) => Promise.reject(error as Error);
+  const running = a
+    .election('poller')
+    .run({ onError }, (term) => (++terms === 1 ? lead(term, a, b) : once(term.signal, 'abort')));
   await cluster.advance(100);
   const result = async () => {
     await cluster.advance('10s');
@@ -62,13 +68,10 @@ describe.each(Object.entries(FORMS))('a leader that throws an abort error %s', (
 });
 
 describe('a leader', () => {
-  test('campaigns again, with a warning, after the wrapped loss of another lock', async () => {
-    const { cluster, result, codes } = await campaign((_, locks) =>
-      locks.withLock('inner', (lock) => request(lock.signal)),
-    );
+  test('fails loudly with the wrapped loss of another lock', async () => {
+    const { cluster, result } = await campaign((_, locks) => locks.withLock('inner', (lock) => request(lock.signal)));
     await cluster.loseLock('app/inner');
-    expect(await result()).toEqual(AGAIN);
-    expect(codes()).toEqual(['LOCKD_LEADER_RESTARTS']);
+    expect(await result()).toEqual(failedWith({ cause: expect.objectContaining({ lockName: 'inner' }) }));
   });
 
   test('fails loudly with an error of its own after the loss of its term', async () => {

@@ -1,6 +1,7 @@
 import { canonicalName, type HolderInfo, type NameInfo, printable } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { explainLimiter } from '../../explain/limiter-text.ts';
 import { chainFrom, explain } from '../../explain/lock-text.ts';
 import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
 import { explainSchedule } from '../../explain/schedule-text.ts';
@@ -67,7 +68,7 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
     const [first] = found.names;
     return { ...found, listed: first?.completions && (await loadRow(first.name)) };
   });
-  const { names: chain = [], isDeadlock = false, listed } = polled.data ?? {};
+  const { names: chain = [], isDeadlock = false, rate, listed } = polled.data ?? {};
   const [info, ...blockers] = chain;
   const nowMs = Date.now();
   const schedule = info && scheduleOf(info, nowMs);
@@ -99,9 +100,11 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
           <Missing polled={polled} />
         ) : (
           <ul class="why" aria-label="Why">
-            {[...runs, ...(showsLock ? explain(chain, nowMs, isDeadlock) : [])].map((sentence, at) => (
-              <li key={at}>{withSoftDetails(printable(sentence))}</li>
-            ))}
+            {[...runs, ...explainLimiter(info, rate), ...(showsLock ? explain(chain, nowMs, isDeadlock) : [])].map(
+              (sentence, at) => (
+                <li key={at}>{withSoftDetails(printable(sentence))}</li>
+              ),
+            )}
           </ul>
         )}
         {blockers.length > 0 && (

@@ -97,7 +97,7 @@ test('lockd release --force announces that a tick is resumed, and --fail-tick en
   await record('runaway', keys.started(0));
   await client.acquire('runaway');
   const release = (...flags: string[]) => lockd('release', 'runaway', '--force', '--break', '1h', ...flags);
-  expect((await release()).stderr).toMatch(/will be resumed .* second crash.* --fail-tick/);
+  expect((await release()).stderr).toMatch(/will be resumed .* crashed too often.* --fail-tick/);
   expect((await release('--fail-tick', '--holder', '1')).code).toBe(64);
   const { code, stdout, stderr } = await release('--fail-tick', '-o', 'json');
   expect([code, JSON.parse(stdout)]).toMatchObject([0, { from: [], failedTick: keys.at(0), freeInMs: 4_200_000 }]);

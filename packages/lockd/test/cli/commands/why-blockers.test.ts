@@ -201,3 +201,18 @@ test.each([
     expect((await chainFrom('a', inspect)).isDeadlock).toBe(isDeadlock);
   },
 );
+
+test.each([
+  [{ concurrency: 2 }, 'a concurrency of 2.\nIts callers wait for the concurrency.'],
+  [{ concurrency: 2, rate: 9, per: '1s' }, 'and a rate of 9 per 1 s.\nIts callers wait for the concurrency.'],
+  [{ concurrency: 9, rate: 2, per: '5s' }, 'and a rate of 2 per 5 s.\nIts callers wait for the rate'],
+  [{ rate: 2, per: '1h' }, 'with a rate of 2 per 60 min.\nIts callers wait for the rate'],
+] as const)('lockd why names the limit that the callers of a limiter with %j wait for', async (limits, sentences) => {
+  const { one, start, whyOf } = await setUp();
+  const call = () => one.limiter('payments', limits).run({ group: 'acme' }, forever);
+  await start(call, call, call, call);
+  const text = await whyOf('payments');
+  expect(text).toContain(sentences);
+  expect(text).toContain('group=acme');
+  expect(text).not.toMatch(/lockd\.|election|100000/);
+});
