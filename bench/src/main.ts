@@ -14,6 +14,7 @@ import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-
 import { runFailover } from './scenarios/failover.ts';
 import { type FleetOptions, type LearnersOptions, runFleet, runLearners } from './scenarios/fleet.ts';
 import { runHeldLocks } from './scenarios/held-locks.ts';
+import { type LimiterOptions, runLimiter } from './scenarios/limiter.ts';
 import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
 import { type MemoryOptions, runMemory } from './scenarios/memory.ts';
 import { type NetworkLatencyOptions, runNetworkLatency } from './scenarios/network-latency.ts';
@@ -381,6 +382,15 @@ withCommon(program.command('each'))
   .option('--failing <n>', 'items of the batch that fails', wholeNumber, 100_000)
   .action(async (options: CommonOptions & EachOptions) => {
     await runReport(options, (context) => runEach(context, options));
+  });
+
+withCommon(program.command('limiter'))
+  .description('a limiter beside Bottleneck on Redis: use of the rate, excess, time of a call, pause after a crash')
+  .option('--repeats <n>', 'rounds', wholeNumber, 3)
+  .option('--seconds <n>', 'time of the backlog, at least 5', positiveNumber, 8)
+  .action(async (options: CommonOptions & LimiterOptions) => {
+    if (options.seconds < 5) program.error('--seconds is at least 5');
+    await runReport(options, (context) => runLimiter(context, options));
   });
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {

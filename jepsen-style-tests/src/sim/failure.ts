@@ -31,7 +31,6 @@ function commit(): string {
 const EXPECTED_WARNINGS: readonly (string | undefined)[] = [
   'LOCKD_CREATING_CLUSTER',
   'LOCKD_JOBS_REFUSED',
-  'LOCKD_LEADER_RESTARTS',
   'LOCKD_LEADER_RETURNED',
   'LOCKD_LOST',
   'LOCKD_NO_QUORUM',

@@ -2,10 +2,12 @@ import type { InitializeHook, LoadHook } from 'node:module';
 import { applyEdits } from './edit.ts';
 import type { PlantedBug } from './planted-bug.ts';
 
-let planted: PlantedBug | undefined;
+type Planted = Pick<PlantedBug, 'edits'>;
+
+let planted: Planted | undefined;
 
 /** Receives the bug to inject. Node calls this in the thread that runs module hooks. */
-export const initialize: InitializeHook<{ readonly bug: PlantedBug }> = ({ bug }) => {
+export const initialize: InitializeHook<{ readonly bug: Planted }> = ({ bug }) => {
   planted = bug;
 };
 

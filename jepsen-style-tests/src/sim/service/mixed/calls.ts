@@ -7,6 +7,9 @@ import { StaleToken } from '@lockd/client/fencing';
 import { DEPOSIT_PATHS } from '../../world/fenced-account.ts';
 import { Violation } from '../../world/violation.ts';
 import { CHANGE_LIMIT_ARGS, changeLimit } from './change-limit.ts';
+import { type Cart, CHECKOUT_ARGS, checkout, pay } from './checkout.ts';
+import { elect } from './elect.ts';
+import { LIMITED_ARGS, limitedCalls } from './limited-calls.ts';
 import * as OPTIONS from './options.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
@@ -289,38 +292,12 @@ const LOCKS = {
     args: LOCK,
     options: OPTIONS.CANDIDATE,
     body: 'locked',
-    run: (scope, step) =>
-      underLock(scope, step, { names: [step.name], style: 'body', isEndless: true, isTerm: true }, async (prepared) => {
-        const { client, isClosing, name: who } = scope.actor;
-        const election = client.election(prepared.name);
-        let terms = 0;
-        /** Whether the latest term has ended with a loss, and with no error of the program's own. */
-        let isCandidate = false;
-        const lead = async (term: HeldLock): Promise<void> => {
-          if (term.held && !election.isLeader)
-            scope.stage.fail(new Violation('elections', `${who} leads without isLeader`));
-          isCandidate = false;
-          // Run the body only in the first term. Otherwise a body that always loses leadership would run again forever.
-          if (++terms > 1) return;
-          await prepared.body(term).catch((error: unknown) => {
-            isCandidate = term.state === 'lost' && error !== THROWN;
-            throw error;
-          });
-          isCandidate = term.state === 'lost';
-        };
-        try {
-          await election.run(lead, prepared.options);
-        } catch (error) {
-          // The next request may be refused, as in a deadlock.
-          if (error instanceof LockdError && !(error instanceof StaleToken)) isCandidate = false;
-          throw error;
-        } finally {
-          if (isCandidate && !scope.actor.isClosing && prepared.options.signal?.aborted !== true)
-            scope.stage.fail(new Violation('a candidate stays one', `${who} has left the election after a loss`));
-        }
-        if (isClosing) throw new Violation('elections', `a candidacy of ${who} that began after close() has resolved`);
-      }),
+    run: (scope, step) => elect(scope, step),
   }),
+  limited: call({ weight: 2, args: LIMITED_ARGS, options: OPTIONS.LIMITED, run: limitedCalls }),
+  checkout: call({ weight: 2, args: CHECKOUT_ARGS, options: OPTIONS.WAIT, run: checkout }),
+  /** The part of `checkout` that runs on another client. */
+  pay: call({ weight: 0, args: { cart: [] as Cart[] }, options: {}, run: (scope, { cart }) => pay(scope, cart) }),
   /**
    * Acquires a keyed lock and, after half of its lease, may extend it or acquire it again with the same key. `calls`
    * has the options for `extend()` and `release()`.

@@ -593,6 +593,7 @@ export class Observer implements Witness {
       'session-ended': this.isDisturbed || actor.isClosing,
       'lease-expired': own.some(({ options }) => options.lease !== undefined),
       'max-hold': own.some(({ options }) => options.maxHold !== undefined),
+      resigned: own.some(({ isTerm }) => isTerm),
       forced: this.#revoked.size > 0,
       stolen: requests.some(({ options }) => options.steal !== undefined),
     };

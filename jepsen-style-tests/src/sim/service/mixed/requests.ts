@@ -50,6 +50,8 @@ export interface Wanted {
   /** Whether the call has no timeout unless the `wait` option is given. */
   readonly isEndless?: boolean;
   readonly isTerm?: boolean;
+  /** Whether a leader becomes a candidate again after its function has thrown. */
+  readonly outlivesErrors?: boolean;
   /**
    * The earliest time at which the lock can have been requested. Set only if the SDK may have sent the request before
    * this step began, as it does for a scheduled job.
@@ -152,7 +154,7 @@ export async function underLock<Options extends RequestOptions, Result>(
       failed = grant;
       throw error;
     } finally {
-      hasLostTerm = request.isTerm && lock?.state === 'lost';
+      hasLostTerm = request.isTerm && (lock?.state === 'lost' || (failed === grant && wanted.outlivesErrors === true));
       if (hasLostTerm) stage.witness.campaigning?.(request, true);
       try {
         stage.witness.left(grant);

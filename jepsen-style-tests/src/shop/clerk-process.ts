@@ -1,0 +1,56 @@
+/** An instance of a shop: it checks carts out as the guides advise, beside a batch that keeps the limiter busy. */
+import { register } from 'node:module';
+import { monotonicNs } from '../clock.ts';
+import { Random } from '../random.ts';
+import { SHOP_BUGS } from './bugs.ts';
+import { type ClerkSettings, LIMITS, type Order, type ProviderCall, type Receipt } from './messages.ts';
+
+const BATCH_WORKERS = 6;
+const DECLINED = new Error('the card was declined');
+
+const bug = SHOP_BUGS.find(({ name }) => name === process.argv[3]);
+if (bug !== undefined) register(new URL('../sim/planted/loader-worker.js', import.meta.url), { data: { bug } });
+const { connect, LockdError } = await import('@lockd/client');
+
+const { endpoints, provider, seed } = JSON.parse(process.argv[2] as string) as ClerkSettings;
+const random = Random.split(seed, 'clerk');
+const locks = await connect({ endpoints, sessionTtl: '4s', onReleaseError() {} });
+const payments = locks.limiter('payments', LIMITS);
+let isClosing = false;
+
+function callProvider(group: string, charge?: ProviderCall['charge']): Promise<void> {
+  return payments.run({ group }, async ({ signal }) => {
+    const call: ProviderCall = { startedNs: monotonicNs(), takesMs: random.pick([1, 10, 30, 200]), charge };
+    await (await fetch(provider, { method: 'POST', body: JSON.stringify(call), signal })).text();
+  });
+}
+
+async function checkOut({ cart, hold, fate }: Order): Promise<void> {
+  let outcome = 'sold';
+  try {
+    await locks.keyed.withLock(hold, async ({ idempotencyKey }) => {
+      await callProvider('checkout', fate === 'decline' ? undefined : { cart, idempotencyKey });
+      if (fate === 'decline') throw DECLINED;
+      if (fate === 'crash') process.kill(process.pid, 'SIGKILL');
+    });
+  } catch (error) {
+    outcome = error === DECLINED ? 'declined' : error instanceof LockdError ? error.code : String(error);
+  }
+  process.send?.({ cart, outcome } satisfies Receipt);
+}
+
+async function runBatch(): Promise<void> {
+  // oxlint-disable-next-line no-unmodified-loop-condition -- the listener of SIGTERM sets it
+  while (!isClosing) await callProvider('batch').catch(() => {});
+}
+
+process.on('disconnect', () => process.exit(1));
+process.on('message', (order: Order) => void checkOut(order));
+process.on('SIGTERM', () => {
+  isClosing = true;
+  void locks.close({ drain: '2s' }).then(() => process.exit(0));
+});
+// The first request loads the HTTP client, which takes longer than a limiter's margin.
+await fetch(provider).catch(() => {});
+for (let count = 0; count < BATCH_WORKERS; count++) void runBatch();
+process.stdout.write(`${JSON.stringify({ event: 'ready' })}\n`);

@@ -1,0 +1,35 @@
+/** What the harness, its clerks and its provider share. */
+import type { KeyedHold } from '@lockd/client';
+
+/** The provider's quota. */
+export const LIMITS = { concurrency: 4, rate: 30, per: 1000, maxHold: 2000 } as const;
+
+export interface ClerkSettings {
+  readonly endpoints: readonly string[];
+  readonly provider: string;
+  readonly seed: number;
+}
+
+/** `decline`: the provider refuses the card. `crash`: the clerk dies after the charge. */
+export type Fate = 'pay' | 'decline' | 'crash';
+
+/** From the harness to a clerk. */
+export interface Order {
+  readonly cart: number;
+  readonly hold: KeyedHold;
+  readonly fate: Fate;
+}
+
+/** From a clerk to the harness. `outcome` is `sold`, `declined`, or the code of an error. */
+export interface Receipt {
+  readonly cart: number;
+  readonly outcome: string;
+}
+
+/** From a clerk to the provider. A call of the background batch has no `charge`. */
+export interface ProviderCall {
+  /** When the limiter started the function, on the machine's monotonic clock. */
+  readonly startedNs: number;
+  readonly takesMs: number;
+  readonly charge?: { readonly cart: number; readonly idempotencyKey: string } | undefined;
+}
