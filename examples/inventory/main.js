@@ -21,6 +21,7 @@ const folder = mkdtempSync(join(tmpdir(), 'lockd-inventory-'));
 const [place = join(folder, 'store.db')] = process.argv.slice(2);
 const store = await openStore(place);
 const script = fileURLToPath(new URL('./order-process.js', import.meta.url));
+const boxOffice = fileURLToPath(new URL('./box-office.js', import.meta.url));
 
 /** Starts the order processes, and lets them begin once all are ready. `onEvent` receives their events. */
 function openShops(names, options, onEvent = () => {}) {
@@ -137,6 +138,32 @@ async function frozenHolder(endpoints) {
   );
 }
 
+/** Starts a web server. Resolves with a function that sends it a request. */
+async function openBoxOffice(endpoints) {
+  const { port } = await new Promise((onEvent) => startProcess(boxOffice, { place, endpoints }, onEvent));
+  return async (path, body) => {
+    const response = await fetch(`http://127.0.0.1:${port}${path}`, { method: 'POST', body: JSON.stringify(body) });
+    return { status: response.status, body: await response.json() };
+  };
+}
+
+async function twoRequests(endpoints) {
+  chapter('4. One request holds two seats, and a later one pays');
+  await store.reset(ITEM, STOCK);
+  const [one, two] = await Promise.all([openBoxOffice(endpoints), openBoxOffice(endpoints)]);
+  const { body: hold } = await one('/hold', { seats: [12, 13] });
+  tell(`a customer holds ${hold.names.join(' and ')} for ten minutes`);
+  check('another customer cannot hold 13 and 14', (await two('/hold', { seats: [13, 14] })).status === 409);
+  const clicks = await Promise.all([one('/checkout', hold), two('/checkout', hold)]);
+  const statuses = clicks.map(({ status }) => status).sort((a, b) => a - b);
+  tell(`the customer clicks "Pay" twice, and the two servers respond with ${statuses.join(' and ')}`);
+  const charges = await store.charges();
+  check('the bank was asked once', charges.length === 1 && charges[0].requests === 1);
+  check('the second click finds the hold used', statuses.join() === '200,410');
+  check('a sold seat cannot be held again', (await two('/hold', { seats: [13] })).status === 409);
+  check('an unsold seat can', (await two('/hold', { seats: [14] })).status === 200);
+}
+
 let cluster;
 await play(
   async () => {
@@ -147,6 +174,7 @@ await play(
     tell(`a cluster of three nodes is up, ${cluster.leader} leads: ${endpoints.join(' ')}`);
     await withLockd(endpoints);
     await frozenHolder(endpoints);
+    await twoRequests(endpoints);
   },
   async () => {
     await cluster?.stop();

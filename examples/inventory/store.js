@@ -45,8 +45,10 @@ class Store {
     await this.#query('CREATE TABLE IF NOT EXISTS items (item TEXT PRIMARY KEY, stock INTEGER NOT NULL)');
     await this.#query('CREATE TABLE IF NOT EXISTS sales (number INTEGER, buyer TEXT NOT NULL, token BIGINT NOT NULL)');
     await this.#query('CREATE TABLE IF NOT EXISTS charges (number TEXT PRIMARY KEY, requests INTEGER NOT NULL)');
+    await this.#query('CREATE TABLE IF NOT EXISTS seats (seat TEXT NOT NULL, payment TEXT NOT NULL)');
     // Also delete the stored fencing tokens, because each run of the example has a new cluster with its own tokens.
-    for (const table of ['items', 'sales', 'charges', 'lockd_fences']) await this.#query(`DELETE FROM ${table}`);
+    for (const table of ['items', 'sales', 'charges', 'seats', 'lockd_fences'])
+      await this.#query(`DELETE FROM ${table}`);
     await this.#query('INSERT INTO items VALUES ($1, $2)', [item, stock]);
   }
 
@@ -67,6 +69,20 @@ class Store {
       await this.#query('UPDATE items SET stock = $1 WHERE item = $2', [newStock, item]);
       const sale = 'INSERT INTO sales SELECT count(*), CAST($1 AS TEXT), CAST($2 AS BIGINT) FROM sales';
       await this.#query(sale, [buyer, lock?.token ?? 0]);
+    });
+  }
+
+  /** Returns the payment for each of the lock's seats that is sold. */
+  paymentsFor(lock) {
+    return this.#transaction(lock, async () => {
+      const rows = await this.#query('SELECT seat, payment FROM seats');
+      return rows.filter(({ seat }) => lock.names.includes(seat)).map(({ payment }) => payment);
+    });
+  }
+
+  sellSeats(lock, payment) {
+    return this.#transaction(lock, async () => {
+      for (const seat of lock.names) await this.#query('INSERT INTO seats VALUES ($1, $2)', [seat, payment]);
     });
   }
 

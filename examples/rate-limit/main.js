@@ -25,7 +25,7 @@ const api = createServer((_request, response) => {
 await new Promise((resolve) => api.listen(0, '127.0.0.1', resolve));
 const url = `http://127.0.0.1:${api.address().port}/`;
 
-/** Lets every worker make its calls, and resolves to the seconds between the first and the last call. */
+/** Lets every worker make its calls. */
 async function run(endpoints) {
   arrivals.length = 0;
   const workers = Array.from({ length: WORKERS }, (_, worker) =>
@@ -34,7 +34,6 @@ async function run(endpoints) {
   await Promise.all(workers.map(({ ended }) => ended));
   const seconds = (arrivals.at(-1) - arrivals[0]) / 1000;
   tell(`${arrivals.length} calls in ${seconds.toFixed(1)} s`);
-  return seconds;
 }
 
 let cluster;
@@ -43,11 +42,11 @@ await play(
     chapter(`1. ${WORKERS} processes, no limit between them`);
     await run(null);
     cluster = await startCluster(join(folder, 'cluster'));
-    chapter('2. A semaphore with ten permits, each held for at least a second');
-    const seconds = await run(cluster.nodes.map((node) => node.client));
-    // The permits that are free at the start allow one burst. After it, each permit allows one call per second.
-    const allowed = CALLS_PER_SECOND * (Math.ceil(seconds) + 1);
-    check(`the API allows ${allowed} calls in that time`, arrivals.length <= allowed);
+    chapter('2. A limiter of ten calls a second');
+    await run(cluster.nodes.map((node) => node.client));
+    const inSecondFrom = (from) => arrivals.filter((ms) => ms >= from && ms < from + 1000).length;
+    const most = Math.max(...arrivals.map(inSecondFrom));
+    check(`the API got at most ${most} calls in any second`, most <= CALLS_PER_SECOND);
     check('every call was made', arrivals.length === WORKERS * CALLS_PER_WORKER);
   },
   async () => {

@@ -16,11 +16,8 @@ async function withoutLimit() {
 
 async function withSharedLimit() {
   const client = await connect({ endpoints });
-  const permits = client.semaphore('partner-api', { limit: 10 });
-  for (let call = 0; call < calls; call++) {
-    // A released permit stays reserved until a second after its grant, so ten permits allow ten calls per second.
-    await permits.withPermit(callApi, { minHold: '1s', wait: '30s' });
-  }
+  const partner = client.limiter('partner-api', { rate: 10, per: '1s' });
+  for (let call = 0; call < calls; call++) await partner.run(callApi);
   await client.close();
 }
 

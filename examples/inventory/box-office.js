@@ -1,0 +1,50 @@
+// A web server that holds seats in one request, and sells them in another. main.js starts two of them.
+//
+//   node box-office.js '{"place":"…","endpoints":["ws://…"]}'
+
+import { createServer } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { connect } from '@lockd/client';
+import { openStore } from './store.js';
+
+const { place, endpoints } = JSON.parse(process.argv[2]);
+const locks = await connect({ endpoints });
+const bank = locks.limiter('bank', { concurrency: 5, rate: 40, per: '1s', maxHold: '3s' });
+
+/** A real server keeps the result in the customer's session, because whoever has its key holds the seats. */
+async function hold({ seats }, store) {
+  const names = seats.map((seat) => `seat:${seat}`);
+  const held = await locks.keyed.acquireAll(names, { lease: '10m', wait: 0 });
+  if ((await store.paymentsFor(held)).length === 0) return held;
+  await locks.keyed.release(held.names, held.key);
+  throw Object.assign(new Error('a seat is sold'), { code: 'SOLD' });
+}
+
+function checkout(held, store) {
+  return locks.keyed.withLock(held, async (lock) => {
+    const payment = lock.idempotencyKey;
+    // A checkout that crashed after the sale is repeated with the same key.
+    if ((await store.paymentsFor(lock)).includes(payment)) return { payment };
+    await bank.run({ signal: lock.signal }, () => store.charge(payment));
+    await store.sellSeats(lock, payment);
+    return { payment };
+  });
+}
+
+const ROUTES = { '/hold': hold, '/checkout': checkout };
+const STATUSES = { LOCKD_BUSY: 409, SOLD: 409, LOCKD_NOT_HELD: 410 };
+
+async function respond(request, response) {
+  // A transaction needs a connection of its own.
+  const store = await openStore(place);
+  try {
+    response.end(JSON.stringify(await ROUTES[request.url](await json(request), store)));
+  } catch (error) {
+    response.writeHead(STATUSES[error.code] ?? 500).end(JSON.stringify({ error: error.message }));
+  } finally {
+    await store.close();
+  }
+}
+
+const server = createServer((request, response) => void respond(request, response));
+server.listen(0, '127.0.0.1', () => console.log(JSON.stringify({ event: 'ready', port: server.address().port })));
