@@ -142,10 +142,13 @@ describe('keyed.acquireAll', () => {
 test.each([
   ['60s', '50s', '60s'],
   ['2m', '130s', '10s'],
-] as const)('a hold of %s that is extended after %s by %s shows at least its promised time', async (lease, after, more) => {
-  const { cluster, a } = await openShop();
-  const { key } = await reserve(a, lease);
-  await cluster.advance(after);
-  const { validMs } = await a.keyed.extend('seat:1', key, more);
-  expect((await a.inspect('seat:1')).holders[0]?.restMs).toBeGreaterThanOrEqual(validMs);
-});
+] as const)(
+  'a hold of %s that is extended after %s by %s shows at least its promised time',
+  async (lease, after, more) => {
+    const { cluster, a } = await openShop();
+    const { key } = await reserve(a, lease);
+    await cluster.advance(after);
+    const { validMs } = await a.keyed.extend('seat:1', key, more);
+    expect((await a.inspect('seat:1')).holders[0]?.restMs).toBeGreaterThanOrEqual(validMs);
+  },
+);

@@ -229,11 +229,14 @@ test('a crashed holder with a lease is recorded during a flood of expired leases
   expect(await search('app/billing', true)).toEqual(['app/billing lease-expired']);
 });
 
-test.each(['1s', '1m'] as const)('the starts of a limiter with a period of %s are no losses after a deploy', async (per) => {
-  const { cluster, connect, losses } = await setUp();
-  const locks = await connect();
-  await Promise.all(range(3).map(() => locks.limiter('api', { rate: 5, per }).run(ignore)));
-  await cluster.advanceUntil(locks.close());
-  await cluster.advance(per);
-  expect(await losses()).toEqual({ listed: [], counted: {} });
-});
+test.each(['1s', '1m'] as const)(
+  'the starts of a limiter with a period of %s are no losses after a deploy',
+  async (per) => {
+    const { cluster, connect, losses } = await setUp();
+    const locks = await connect();
+    await Promise.all(range(3).map(() => locks.limiter('api', { rate: 5, per }).run(ignore)));
+    await cluster.advanceUntil(locks.close());
+    await cluster.advance(per);
+    expect(await losses()).toEqual({ listed: [], counted: {} });
+  },
+);

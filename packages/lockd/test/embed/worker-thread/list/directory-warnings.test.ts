@@ -134,7 +134,7 @@ test('instances without their volumes warn at once, create no cluster, and resum
   for (const { cluster, reason } of machines.reports) {
     expect(cluster).toBeNull();
     expect(reason).toMatch(
-      new RegExp(`a:7101 last ran with cluster ${first.id} in /1.*--from FILE.*init --pause 18s$`),
+      new RegExp(`a:7101 last ran with cluster ${first.id} in /1.*--from FILE.*init --pause 18s\`$`),
     );
   }
   await machines.restart(ABC, '/1');
