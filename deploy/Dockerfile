@@ -1,12 +1,12 @@
 # A lockd node. Build it from the root of the repository: docker build -f deploy/Dockerfile -t lockd:1.0.0-rc.2 .
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /source
 COPY . .
 # Install the versions in pnpm-lock.yaml, which are the tested ones. npm would ignore that file.
 RUN npx --yes "$(node -p "require('./tools/package.json').packageManager")" install --frozen-lockfile --ignore-scripts \
   && node deploy/image.mjs /image
 
-FROM node:24-bookworm-slim
+FROM node:26-bookworm-slim
 COPY --from=build /image /opt/lockd
 RUN ln -s /opt/lockd/bin/lockd.js /usr/local/bin/lockd && install -d -o node -g node /data
 USER node

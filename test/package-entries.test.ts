@@ -57,7 +57,7 @@ test('all packages declare the supported Node.js versions, and the CLI exits wit
 }, () => {
   for (const folder of ['.', 'packages/client', 'packages/lockd', 'packages/raft']) {
     const text = readFileSync(new URL(`../${folder}/package.json`, import.meta.url), 'utf8');
-    expect(JSON.parse(text)).toMatchObject({ engines: { node: '^20.19.0 || >=22.12.0' } });
+    expect(JSON.parse(text)).toMatchObject({ engines: { node: '>=26' } });
   }
   const lockd = fileURLToPath(new URL('../packages/lockd/bin/lockd.js', import.meta.url));
   const refuses = (node: string): boolean => {
@@ -68,8 +68,8 @@ test('all packages declare the supported Node.js versions, and the CLI exits wit
       lockd,
       '--version',
     ]);
-    return status === 64 && String(stderr).includes('20.19, 22.12 or later is needed');
+    return status === 64 && String(stderr).includes('26 or later is needed');
   };
-  expect(['18.20.8', '20.18.3', '21.7.3', '22.11.0'].filter((version) => !refuses(version))).toEqual([]);
-  expect(['20.19.0', '22.12.0', '23.0.0', '26.1.0'].filter(refuses)).toEqual([]);
+  expect(['20.19.0', '24.9.0', '25.1.0'].filter((version) => !refuses(version))).toEqual([]);
+  expect(['26.0.0', '27.1.0'].filter(refuses)).toEqual([]);
 });

@@ -46,7 +46,7 @@ jobs:
     runs-on: ubuntu-24.04
     # .ci/run installs Debian packages, and skips no test, only as root. Tests mount volumes and create namespaces.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     timeout-minutes: ${{ inputs.full && 150 || 45 }}
     steps:

@@ -113,7 +113,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The disk faults attach strace, which needs privileges.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     timeout-minutes: 160
     steps:

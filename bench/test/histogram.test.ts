@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Histogram } from '../src/measure/histogram.ts';
 
@@ -25,8 +25,8 @@ describe('the latency histogram', () => {
     expect([histogram.percentile(50), histogram.percentile(99), histogram.max]).toEqual([127, 253, 255]);
   });
 
-  test('the latency histogram reports any percentile with a relative error of at most 1/128', () => {
-    fc.assert(
+  test('the latency histogram reports any percentile with a relative error of at most 1/128', async () => {
+    await fc.assert(
       fc.property(values, fc.double({ min: 0, max: 100, noNaN: true }), (recorded, percent) => {
         const exact = exactPercentile(recorded, percent);
         const shown = histogramOf(recorded).percentile(percent);
@@ -36,8 +36,8 @@ describe('the latency histogram', () => {
     );
   });
 
-  test('the histogram keeps the exact count, mean and maximum', () => {
-    fc.assert(
+  test('the histogram keeps the exact count, mean and maximum', async () => {
+    await fc.assert(
       fc.property(values, (recorded) => {
         const { count, mean, max } = histogramOf(recorded).summary();
         expect(count).toBe(recorded.length);
@@ -47,8 +47,8 @@ describe('the latency histogram', () => {
     );
   });
 
-  test('serializing and merging two histograms equals recording all their values in one', () => {
-    fc.assert(
+  test('serializing and merging two histograms equals recording all their values in one', async () => {
+    await fc.assert(
       fc.property(values, values, (first, second) => {
         const merged = Histogram.fromData(JSON.parse(JSON.stringify(histogramOf(first).toData())));
         merged.add(histogramOf(second).toData());

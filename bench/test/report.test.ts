@@ -15,7 +15,7 @@ const machine: Machine = {
   cpuModel: 'a processor',
   memoryBytes: 8 * 2 ** 30,
   kernel: 'linux 6.1',
-  node: 'v20.19.0',
+  node: 'v26.1.0',
   fileSystem: 'ext4',
   syncMicros: 195,
   busyPercent: 2,

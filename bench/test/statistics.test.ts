@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { jainFairness, median, spreadPercent } from '../src/measure/statistics.ts';
 
@@ -33,8 +33,8 @@ describe("Jain's index", () => {
     expect(jainFairness([0, 0])).toBe(1);
   });
 
-  test('Jain’s fairness index is between 1/n and 1, and does not depend on the scale', () => {
-    fc.assert(
+  test('Jain’s fairness index is between 1/n and 1, and does not depend on the scale', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(10_000), { minLength: 1 }), (shares) => {
         const index = jainFairness(shares);
         expect(index).toBeGreaterThan(1 / shares.length - 1e-9);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { checkKey } from '../src/checker/linearizability.ts';
 import type { HistoryLine } from '../src/history/history-line.ts';
@@ -135,9 +135,9 @@ const nearlyTrueHistory = fc
 
 describe('the linearizability checker compared with a brute-force checker', () => {
   for (const mode of ['exclusive', 'shared', 'permit', 'convert', 'steal'] as const) {
-    test(`the linearizability checker agrees with a brute-force checker on small random histories (lock kind: ${mode})`, () => {
+    test(`the linearizability checker agrees with a brute-force checker on small random histories (lock kind: ${mode})`, async () => {
       let valid = 0;
-      fc.assert(
+      await fc.assert(
         fc.property(fc.array(arbitraryLine(mode), { maxLength: 7 }), (lines) => {
           const expected = naiveIsLinearizable(lines);
           if (expected) valid++;
@@ -150,10 +150,10 @@ describe('the linearizability checker compared with a brute-force checker', () =
     });
   }
 
-  test('the linearizability checker agrees with a brute-force checker on valid histories, and on histories with one operation shifted in time', () => {
+  test('the linearizability checker agrees with a brute-force checker on valid histories, and on histories with one operation shifted in time', async () => {
     let valid = 0;
     let runs = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(nearlyTrueHistory, (lines) => {
         const expected = naiveIsLinearizable(lines);
         runs++;

@@ -26,7 +26,7 @@ export async function inChromium(project, endpoints) {
   });
   await execute(binary(project, 'vite'), ['build', '--target', 'esnext', '--logLevel', 'error'], folder);
 
-  const { promise, resolve } = withResolvers();
+  const { promise, resolve } = Promise.withResolvers();
   const server = createServer((request, response) => {
     if (request.method === 'POST') {
       void request.toArray().then((chunks) => {
@@ -55,12 +55,4 @@ export async function inChromium(project, endpoints) {
   server.closeAllConnections();
   server.close();
   if (!/^token \d+$/.test(said)) throw new Error(said);
-}
-
-function withResolvers() {
-  let resolve;
-  const promise = new Promise((settle) => {
-    resolve = settle;
-  });
-  return { promise, resolve };
 }

@@ -30,11 +30,8 @@ const TOOLS = [
   'jest-environment-jsdom@30',
   'vitest@4',
   'typescript@5.9',
-  '@types/node@20',
+  '@types/node@26',
 ];
-/** nock 15, MSW 3 and NODE_USE_ENV_PROXY need a later Node.js than lockd does. */
-const recentNode = Number.parseInt(process.versions.node, 10) >= 24 ? process.execPath : process.env.LOCKD_OTHER_NODE;
-const lacksRecentNode = recentNode === undefined && process.env.CI_REQUIRE_ALL !== '1';
 const JEST = [
   'node_modules/jest/bin/jest.js',
   '--detectOpenHandles',
@@ -55,11 +52,15 @@ beforeAll(async () => {
 afterAll(() => rmSync(work, { recursive: true, force: true }));
 
 /** Writes a file into the project, and runs Node.js on it. Resolves to the output. */
-async function run(suffix, source, { node = process.execPath, args = [], env = {} } = {}) {
+async function run(suffix, source, { args = [], env = {} } = {}) {
   const port = await reservePorts(111);
   const file = `${port}.${suffix}`;
   writeFileSync(join(project, file), source);
-  return execute(node, [...args, file], project, { PORT: port, DATA_DIR: mkdtempSync(join(work, 'data-')), ...env });
+  return execute(process.execPath, [...args, file], project, {
+    PORT: port,
+    DATA_DIR: mkdtempSync(join(work, 'data-')),
+    ...env,
+  });
 }
 
 /** `before` runs before lockd is loaded, and `after` before it is used. Either may set `advance`. */
@@ -109,21 +110,19 @@ describe.concurrent('a guest gets a lock, takes over and keeps the lock', () => 
   test.for([
     ['nock 14', { before: nock('nock-14') }],
     ['MSW 2', { after: msw('msw-2') }],
-    ['nock 15', { after: nock('nock-15'), node: recentNode }],
-    ['MSW 3', { before: msw('msw-3'), node: recentNode }],
+    ['nock 15', { after: nock('nock-15') }],
+    ['MSW 3', { before: msw('msw-3') }],
   ])('while %s refuses all requests', async ([, options], context) => {
-    context.skip('node' in options && lacksRecentNode, 'set LOCKD_OTHER_NODE to Node.js 24 or later');
     const { ownRequest } = await recorder(context);
     await runScenario({ ...options, atEnd: `await assert.rejects(${ownRequest})` });
   });
 
   test.for([
     ['global-agent', { before: "(await import('global-agent')).bootstrap()" }],
-    ['NODE_USE_ENV_PROXY', { node: recentNode }],
+    ['NODE_USE_ENV_PROXY', { usesEnvProxy: true }],
   ])('without the proxy of %s', async ([, options], context) => {
-    context.skip('node' in options && lacksRecentNode, 'set LOCKD_OTHER_NODE to Node.js 24 or later');
     const { url, requests, ownRequest } = await recorder(context);
-    const env = { NODE_USE_ENV_PROXY: 'node' in options ? '1' : '0' };
+    const env = { NODE_USE_ENV_PROXY: 'usesEnvProxy' in options ? '1' : '0' };
     for (const [name, value] of Object.entries({ HTTP_PROXY: url, HTTPS_PROXY: url, NO_PROXY: '' }))
       for (const spelling of [name, name.toLowerCase(), `GLOBAL_AGENT_${name}`]) env[spelling] = value;
     await runScenario({ ...options, env, atEnd: `await ${ownRequest}` });

@@ -108,7 +108,7 @@ function useProject(framework, isNewest, libraries) {
   beforeAll(async () => {
     project.folder = write(mkdtempSync(join(tmpdir(), 'lockd-shutdown-')), '.', { 'package.json': '{}' });
     cpSync(join(import.meta.dirname, 'framework-shutdown'), project.folder, { recursive: true });
-    const packages = [installable, 'typescript@5', '@types/node@20', ...libraries];
+    const packages = [installable, 'typescript@5', '@types/node@26', ...libraries];
     await execute('npm', ['install', '--no-audit', '--ignore-scripts', ...packages], project.folder);
     // The tests `web-service` and `frameworks` check the types of these programs.
     await project.compile(GUIDE_PROGRAMS[framework](), '--noCheck');

@@ -1,6 +1,5 @@
 // Restarts Express, Hono and Next.js applications with `lockd/shutdown` under keep-alive traffic and during a batch.
-// Each commit runs one form of each application. FULL_TESTS=1 runs each as ESM and CommonJS, and on both versions of
-// Node.js if LOCKD_OTHER_NODE names a second one.
+// Each commit runs one form of each application. FULL_TESTS=1 runs each as ESM and CommonJS.
 
 import { once } from 'node:events';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,7 +16,6 @@ import { guideProgram, NEXT_EXAMPLE, nextProgram } from './restarts/programs.mjs
 
 const FIXTURES = join(import.meta.dirname, 'restarts');
 const CALLERS = 12;
-const NODES = [process.execPath, process.env.LOCKD_OTHER_NODE || []].flat();
 /** With this flag, `require` loads lockd's CommonJS files, as Jest does. */
 const FLAGS = { ESM: [], CommonJS: ['--no-experimental-require-module'] };
 const IS_FULL = process.env.FULL_TESTS === '1';
@@ -47,7 +45,7 @@ async function keepOrdering(port, statuses) {
 }
 
 /** Starts the program `count` times on the same data, and stops it while requests and items run. Returns its events. */
-async function expectRestartsToLoseNothing({ node = process.execPath, args, cwd, count = 3 }) {
+async function expectRestartsToLoseNothing({ args, cwd, count = 3 }) {
   const [port, place] = [await reservePorts(2), mkdtempSync(join(folder, 'run-'))];
   const env = {
     ...{ HOSTNAME: '127.0.0.1', PORT: port, EVENTS: join(place, 'events'), NEXT_MANUAL_SIG_HANDLE: 'true' },
@@ -57,7 +55,7 @@ async function expectRestartsToLoseNothing({ node = process.execPath, args, cwd,
   const events = (name) => jsonLines(readFileSync(env.EVENTS, 'utf8')).filter(({ event }) => event === name);
   const statuses = [];
   for (let run = 0; run < count; run++) {
-    const app = new Subprocess(node, args, { cwd, env });
+    const app = new Subprocess(process.execPath, args, { cwd, env });
     onTestFinished(() => app.stop(0));
     await app.until('a running item', () => events('item-started').some(({ pid }) => pid === app.pid));
     const wanted = statuses.length + 5 * CALLERS;
@@ -92,17 +90,15 @@ describe('with the handler of the guide', () => {
   }
 
   const everyCommit = [
-    ['Express', 'ESM', NODES[0]],
-    ['Hono', 'CommonJS', NODES.at(-1)],
+    ['Express', 'ESM'],
+    ['Hono', 'CommonJS'],
   ];
-  const all = ['Express', 'Hono'].flatMap((framework) =>
-    Object.keys(FLAGS).flatMap((format) => NODES.map((node) => [framework, format, node])),
-  );
+  const all = ['Express', 'Hono'].flatMap((framework) => Object.keys(FLAGS).map((format) => [framework, format]));
   test.each(IS_FULL ? all : everyCommit)(
-    'three restarts of %s as %s on %s fail no request, and cut no item',
-    async (framework, format, node) => {
+    'three restarts of %s as %s fail no request, and cut no item',
+    async (framework, format) => {
       const args = [...FLAGS[format], add(guideProgram(framework, format))];
-      const events = await expectRestartsToLoseNothing({ node, args, cwd: project });
+      const events = await expectRestartsToLoseNothing({ args, cwd: project });
       expect(events(format)).toHaveLength(3);
     },
   );
@@ -139,9 +135,9 @@ describe.each(firstUnlessFull(Object.keys(FLAGS)))('with the Next.js example as 
     await execute(binary(cwd, 'next'), ['build'], cwd, { NODE_ENV: 'production', NEXT_TELEMETRY_DISABLED: '1' });
   });
 
-  test.each(firstUnlessFull(NODES))('three restarts on %s fail no request, and cut no item', async (node) => {
+  test('three restarts fail no request, and cut no item', async () => {
     const args = [...FLAGS[format], '.next/standalone/server.js'];
-    const events = await expectRestartsToLoseNothing({ node, args, cwd });
+    const events = await expectRestartsToLoseNothing({ args, cwd });
     expect(events(format)).toHaveLength(3);
   });
 });

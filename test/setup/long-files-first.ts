@@ -21,7 +21,6 @@ const LONG: readonly string[] = [
   'packages/lockd/test/cli/processes.slow.test.ts',
   'jepsen-style-tests/test/sim/embedded.slow.test.ts',
   'jepsen-style-tests/test/sim/planted.slow.test.ts',
-  // Before the SDK has run in the shared process: its AsyncLocalStorage slows every later promise on Node 20 and 22.
   'packages/raft/',
   'jepsen-style-tests/test/acceptance/',
   'jepsen-style-tests/test/sim/',

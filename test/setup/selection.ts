@@ -34,7 +34,6 @@ export const full = [
   'jepsen-style-tests/test/sim/shrink-planted.slow.test.ts',
   'test/distribution/other-name.test.mjs',
   'test/distribution/reproducible.test.mjs',
-  'test/distribution/second-node.test.mjs',
 
   // Tests with other products.
   'examples/inventory/test/postgresql.test.ts',

@@ -8,13 +8,13 @@ const CACHE = join(import.meta.dirname, '../../.tsbuild/typescript');
 
 const hashOf = (text) => createHash('sha256').update(text).digest('hex');
 
-/** A module hook that compiles TypeScript. Node 20 cannot strip types, and Node 22 does not know `using`. */
+/** A module hook that compiles TypeScript. Unlike the type stripping of Node.js, it caches its results. */
 export function load(url, context, nextLoad) {
   const file = new URL(url);
   if (!file.pathname.endsWith('.ts')) return nextLoad(url, context);
   const source = compile(readFileSync(file, 'utf8'), {
     loader: 'ts',
-    target: 'es2023',
+    target: 'node26',
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
     sourcefile: `file://${file.pathname}`,
     sourcemap: 'inline',

@@ -20,7 +20,7 @@ export function findBreaks(releases, { handles = [], ...compilerOptions } = {}) 
     {
       strict: true,
       module: ts.ModuleKind.NodeNext,
-      lib: ['lib.es2023.d.ts', 'lib.esnext.disposable.d.ts'],
+      lib: ['lib.es2024.d.ts', 'lib.esnext.disposable.d.ts'],
       types: [],
       ...compilerOptions,
     },

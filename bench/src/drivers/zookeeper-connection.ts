@@ -117,7 +117,7 @@ export class ZooKeeperConnection {
       socket.on('connect', () =>
         socket.write(connectFrame({ timeoutMs: this.#timeoutMs, session: this.#session, password: this.#password })),
       );
-      socket.on('data', (chunk) => {
+      socket.on('data', (chunk: Buffer) => {
         this.#received = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk]);
         for (;;) {
           if (this.#received.length < 4) return;

@@ -94,7 +94,7 @@ async function runOpenLoop(
     const begun = performance.now();
     const first = scheduled;
     const ticks = Math.ceil(durationMs / TICK_MS);
-    for (let tick = 0; tick < ticks; ) {
+    for (let tick = 0; tick < ticks;) {
       const now = performance.now();
       for (; tick < ticks && begun + tick * TICK_MS <= now; tick++) {
         const due = first + Math.floor(((tick + 1) * TICK_MS * ratePerSecond) / 1000);

@@ -105,7 +105,7 @@ export async function runFleet(context: Context, options: FleetOptions): Promise
 
 /** Each starting instance connects to all others. Dozens at once would starve the voters, which share these cores. */
 async function addInWaves(fleet: Fleet, count: number): Promise<void> {
-  for (let left = count; left > 0; ) {
+  for (let left = count; left > 0;) {
     const wave = Math.min(left, MAX_WAVE, Math.ceil(CONNECTIONS_PER_WAVE / fleet.instances.length));
     await fleet.add(wave);
     left -= wave;

@@ -79,7 +79,7 @@ function shrink(
   // Remove whole chunks of owners first, then single owners. So finding two owners among thousands takes a few dozen
   // tries.
   for (let chunk = Math.max(1, owners.length >> 1); ; chunk = Math.max(1, chunk >> 1)) {
-    for (let at = 0; at < owners.length; ) {
+    for (let at = 0; at < owners.length;) {
       const fewer = [...owners.slice(0, at), ...owners.slice(at + chunk)];
       if (fails(only(fewer, extra))) owners = fewer;
       else at += chunk;

@@ -29,7 +29,7 @@ export async function bundleWorker(version: string, folder: string, planted?: Ed
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     conditions: ['lockd-source'],
     plugins: [packagesOf(tree), ...(planted === undefined ? [] : [plant(tree, planted)])],
     logLevel: 'silent',

@@ -12,8 +12,7 @@ export interface Content {
 }
 
 export type Read =
-  | { readonly type: 'whole'; readonly content: Content }
-  | { readonly type: 'refused'; readonly reason: string };
+  { readonly type: 'whole'; readonly content: Content } | { readonly type: 'refused'; readonly reason: string };
 
 async function readContent(directory: string): Promise<Read> {
   // Open the storage with the newest data format, as a node does.

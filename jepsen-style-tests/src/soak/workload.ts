@@ -131,7 +131,7 @@ export class Workload {
     lock.assertHeld();
     journal({ type: 'enter', owner, name, token, limit, askedNs, heldNs });
     let journaledNs = heldNs;
-    for (const endNs = heldNs + ms * 1e6; heldNs < endNs && !signal.aborted; ) {
+    for (const endNs = heldNs + ms * 1e6; heldNs < endNs && !signal.aborted;) {
       await time.sleep(Math.min(Math.ceil((endNs - heldNs) / 1e6), stretch * POLL_MS), signal);
       const nowNs = time.nowNs();
       if (!lock.held) break;

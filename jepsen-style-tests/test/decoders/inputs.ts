@@ -1,5 +1,5 @@
 /** Generators of decoder input: valid messages, and edits that corrupt their bytes. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const MOST = Number.MAX_SAFE_INTEGER;
 const uint = fc.oneof(

@@ -2,7 +2,7 @@
 
 import * as protocol from '@lockd/client/protocol';
 import { Release } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as service from 'lockd/service';
 import { afterAll, describe, expect, test, vi } from 'vitest';
 import { commandBytes, framesOf, numRuns, parseFrame } from './decoders.ts';
@@ -26,8 +26,8 @@ function copied(from: service.LockTable, to: service.LockTable): service.LockTab
 }
 
 describe('odd input', () => {
-  test('valid and corrupted log commands decode as in the last release', () => {
-    fc.assert(
+  test('valid and corrupted log commands decode as in the last release', async () => {
+    await fc.assert(
       fc.property(command, edits, (tuple, changes) => {
         const bytes = edited(commandBytes(tuple), changes);
         expect(service.decodeCommand(bytes)).toEqual(released.decodeCommand(bytes));
@@ -36,8 +36,8 @@ describe('odd input', () => {
     );
   });
 
-  test('valid and corrupted requests parse as in the last release', () => {
-    fc.assert(
+  test('valid and corrupted requests parse as in the last release', async () => {
+    await fc.assert(
       fc.property(framesOf(protocol), (frame) => {
         const parser = 'parseClientMessage';
         expect(parseFrame(protocol, parser, frame)).toEqual(parseFrame(releasedProtocol, parser, frame));
@@ -46,9 +46,9 @@ describe('odd input', () => {
     );
   });
 
-  test('a log gives the same state hash as in the last release, and each version restores the other’s snapshots', () => {
+  test('a log gives the same state hash as in the last release, and each version restores the other’s snapshots', async () => {
     const opened = [1, 2, 3].map((session) => commandBytes([20, `nonce ${session}`, 15_000, 0, 0, []]));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(command, edits), { maxLength: 30 }), (entries) => {
         const log = [...opened, ...entries.map(([tuple, changes]) => edited(commandBytes(tuple), changes))];
         const [table, releasedTable] = [new service.LockTable(), new released.LockTable()];

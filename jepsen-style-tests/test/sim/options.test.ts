@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { optionsOf, parseOptions } from '../../src/sim/options.ts';
 import { simulate } from '../support/sim-cli.ts';
@@ -13,10 +13,10 @@ const name = fc.oneof(
 );
 
 describe('the replay command of a simulated run', () => {
-  test('the replay command that the simulator prints parses back to the same seed, node count and restrictions', () => {
+  test('the replay command that the simulator prints parses back to the same seed, node count and restrictions', async () => {
     const maybe = <Value>(of: fc.Arbitrary<Value>): fc.Arbitrary<Value | undefined> =>
       fc.option(of, { nil: undefined });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.record({
           seed: fc.nat(),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { shrink } from '../../src/sim/shrink.ts';
 import type { SimulationRequest, SimulationResult } from '../../src/sim/simulation.ts';
@@ -51,7 +51,7 @@ const request = { seed: 1 };
 describe('shrinking a failing run', () => {
   test('shrinking a failing simulation keeps exactly the faults that the failure needs', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uniqueArray(fc.integer({ min: 1, max: DRAWN }), { maxLength: 6 }), async (injectedFaults) => {
+      fc.property(fc.uniqueArray(fc.integer({ min: 1, max: DRAWN }), { maxLength: 6 }), async (injectedFaults) => {
         const simulate = world({ injectedFaults });
         const { result, isMinimal } = await shrink(simulate, request, await simulate(request), () => false);
         expect(result.injectedFaults.map(({ name }) => Number(name))).toEqual(

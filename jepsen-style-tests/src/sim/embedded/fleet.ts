@@ -231,7 +231,7 @@ export class Fleet {
 
   /** Advances simulated time until `isDone` returns true, but by at most `limitMs`. Resolves to whether it did. */
   async within(limitMs: number, isDone: () => boolean): Promise<boolean> {
-    for (let passedMs = 0; !isDone(); ) {
+    for (let passedMs = 0; !isDone();) {
       if (passedMs >= limitMs) return false;
       const stepMs = Math.min(STEP_MS.max, Math.max(STEP_MS.min, Math.floor(passedMs / 8)));
       await this.pass(stepMs);

@@ -191,7 +191,7 @@ export class ListedFleet extends Fleet {
     this.bootAll();
     if (new Set(this.pods.map(({ controller }) => controller?.report().list?.id)).size > 1) await this.restartAll();
     const isReady = (): boolean => this.pods.every((pod) => pod.isReadyIn(this.clusterId));
-    for (let attempt = 0; attempt < 3 && !(await this.within(60_000, isReady)); ) {
+    for (let attempt = 0; attempt < 3 && !(await this.within(60_000, isReady));) {
       const hasData = this.pods.some(
         ({ controller }) => (controller?.report().cluster ?? controller?.report().lastFound) !== undefined,
       );

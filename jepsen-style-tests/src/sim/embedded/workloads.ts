@@ -45,7 +45,7 @@ interface Worker extends Candidate {
 export class Workloads {
   readonly checks: JournalChecks;
   readonly isBusy: boolean;
-  /** Only some seeds use `trackHolding`, because it slows down every promise before Node.js 24. */
+  /** Only some seeds use `trackHolding`. */
   readonly tracksHolding: boolean;
   readonly progress: WorkProgress = { servedNs: 0, workedNs: {} };
   /**

@@ -38,7 +38,7 @@ export class ObservedMachine implements StateMachine {
 
   apply(run: EntryRun): void {
     // Apply the entries in batches that end at the indexes where the replicas' state hashes are compared.
-    for (let from: number = run.firstIndex; from <= run.lastIndex; ) {
+    for (let from: number = run.firstIndex; from <= run.lastIndex;) {
       const to = Math.min(run.lastIndex, Math.ceil(from / COMPARE_EVERY) * COMPARE_EVERY);
       for (let index = from; index <= to; index += 1) {
         const entry = run.entry(index as LogIndex);

@@ -49,7 +49,7 @@ export async function askUntilAnswered<Result>(
   ask: (failure?: LockdError) => Promise<Result>,
   isTry = false,
 ): Promise<Result> {
-  for (let failure: LockdError | undefined; ; ) {
+  for (let failure: LockdError | undefined; ;) {
     try {
       return await ask(failure);
     } catch (thrown) {
@@ -76,7 +76,7 @@ export async function withinWait(
   const wait = options?.wait ?? DEFAULT_WAIT_MS;
   const waitMs = checkWait(wait);
   const untilMs = timers.now().monotonicMs + waitMs;
-  for (let restOfWait = options?.wait ?? undefined; ; ) {
+  for (let restOfWait = options?.wait ?? undefined; ;) {
     try {
       await ask(restOfWait);
       return;

@@ -13,7 +13,7 @@ interface Aborted {
 }
 
 /**
- * Keeps the signals of lost locks from being garbage-collected. In Node 24, a signal made by `AbortSignal.any` forgets
+ * Keeps the signals of lost locks from being garbage-collected. In Node.js, a signal made by `AbortSignal.any` can forget
  * that it has aborted if its source is collected. Signals that have not aborted are kept by the requests of their
  * session.
  */

@@ -64,7 +64,7 @@ export function secretTls(secrets: readonly string[]): SecretTls {
   const spki = publicKey.export({ type: 'spki', format: 'der' });
   return {
     cert: certificate(authorities[0] as Authority, nameOf(SECRET_SERVER_NAME), spki, LEAF_EXTENSIONS),
-    key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
+    key: privateKey.export({ type: 'pkcs8', format: 'pem' }),
     ca: authorities.map((authority) => certificate(authority, authority.name, authority.spki, CA_EXTENSIONS)).join(''),
     servername: SECRET_SERVER_NAME,
     minVersion: 'TLSv1.3',

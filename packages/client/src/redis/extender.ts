@@ -126,7 +126,7 @@ export class Extender {
   }
 
   async #keepTrying(restMs: () => number, attempt: (timeoutMs: number) => Promise<boolean>): Promise<boolean> {
-    for (let mayHaveApplied = false; ; ) {
+    for (let mayHaveApplied = false; ;) {
       try {
         return await attempt(Math.max(1, restMs()));
       } catch (thrown) {

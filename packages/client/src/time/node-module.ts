@@ -5,7 +5,7 @@ interface Runtime {
 }
 
 /**
- * Returns a built-in module of Node.js, or undefined on other platforms. `process.getBuiltinModule` (Node 20.16) needs
+ * Returns a built-in module of Node.js, or undefined on other platforms. `process.getBuiltinModule` needs
  * no import, so the files that use it load in browsers.
  */
 export function nodeModule<Module>(name: string): Module | undefined {

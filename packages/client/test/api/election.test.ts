@@ -45,7 +45,9 @@ test('election.run() keeps campaigning while the cluster is unavailable', async 
 test('election.run() ends when its signal aborts, the client closes, or onError throws', async () => {
   const { world, cluster, client } = await connected();
   const failure = new Error('mine');
-  const onError = (error: unknown) => Promise.reject(error as Error);
+  const onError = (error: unknown) => {
+    throw error;
+  };
   const failing = outcome(client.election('cron').run({ onError }, () => Promise.reject(failure)));
   await world.settle();
   expect(failing).toEqual({ state: 'rejected', error: failure });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Barrier, PendingWrites } from '../../src/calls/pending-writes.ts';
 
@@ -7,8 +7,8 @@ const steps = fc.array(fc.tuple(fc.constantFrom('write', 'settle', 'wait', 'wait
   size: 'medium',
 });
 
-test('a barrier passes exactly when the last write on its names, and all earlier writes, have settled', () => {
-  fc.assert(
+test('a barrier passes exactly when the last write on its names, and all earlier writes, have settled', async () => {
+  await fc.assert(
     fc.property(steps, (script) => {
       const woken = new Set<number>();
       const pending = new PendingWrites(woken);

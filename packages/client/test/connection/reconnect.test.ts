@@ -373,7 +373,7 @@ describe('behind a load balancer, with unreachable advertised addresses', () => 
     const { world, cluster, client, dials, at } = await balanced();
     await world.advance(300_000);
     // Break the connection while a dial is in progress.
-    for (const before = dials.length; dials.length === before; ) await world.advance(1000);
+    for (const before = dials.length; dials.length === before;) await world.advance(1000);
     at.behind = 'fake://n3';
     cluster.breakConnections();
     const acquiring = outcome(client.acquire('a'));

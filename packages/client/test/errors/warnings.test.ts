@@ -1,5 +1,5 @@
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { warnOfError, warnOfListenerError } from '../../src/errors/warnings.ts';
 import { thrownText, warn, warnOnce } from '../../src/protocol/index.ts';
@@ -132,8 +132,8 @@ describe('warnings of events', () => {
     ]);
   });
 
-  test('count every event once, within the rate limit', () => {
-    fc.assert(
+  test('count every event once, within the rate limit', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.oneof(fc.nat(2), fc.nat(70)), { size: 'medium' }), (pauses) => {
         const { time, timers, pass, lose, texts } = setUp();
         for (const minutes of pauses) {

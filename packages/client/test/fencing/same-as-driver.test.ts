@@ -3,7 +3,7 @@
  * differences are in docs/reference/fencing.md.
  */
 import { isRetryable, sqlFence } from '@lockd/client/fencing';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type withCallbacks from 'mysql2';
 import mysql from 'mysql2/promise';
 import pg from 'pg';
@@ -292,7 +292,7 @@ describe.each(SERVERS)('in %s', { tags: 'thorough' }, (name) => {
   test('a permitted function gets from fence.transaction what it gets from the driver', async () => {
     const endings: unknown[] = [];
     await fc.assert(
-      fc.asyncProperty(programs, async (program) => {
+      fc.property(programs, async (program) => {
         const expected = await observe(program, plainly);
         expect(await observe(program, fenced)).toEqual(expected);
         endings.push(expected.outcome);

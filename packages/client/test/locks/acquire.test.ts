@@ -30,7 +30,8 @@ describe('acquire and release', () => {
     const second = outcome(client.acquire('a'));
     await world.settle();
     expect(second.state).toBe('pending');
-    await Promise.all([(await first).release(), world.settle()]);
+    const lock = await first;
+    await Promise.all([lock.release(), world.settle()]);
     await world.settle();
     expect(second.state).toBe('fulfilled');
     expect(second.value?.token).toBeGreaterThan((await first).token);

@@ -188,7 +188,7 @@ describe('over real WebSockets', () => {
       try {
         const [port] = (await once(node.stdout, 'data')).map(Number) as [number];
         node.kill('SIGSTOP');
-        for (let isFull = false; !isFull; ) {
+        for (let isFull = false; !isFull;) {
           const filler = createConnection({ port, host: '127.0.0.1' });
           filler.on('error', () => {});
           fillers.push(filler);

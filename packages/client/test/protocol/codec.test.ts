@@ -1,5 +1,5 @@
 import { codecFor, jsonCodec, LIMITS, msgpackCodec, ProtocolError } from '@lockd/client/protocol';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { toleratesProtocolError } from './tolerates.ts';
 
@@ -69,16 +69,16 @@ describe('numbers in MessagePack', () => {
 });
 
 describe.each([msgpackCodec, jsonCodec])('codec $subprotocol', (codec) => {
-  test('each wire codec decodes any messages that it has encoded', () => {
-    fc.assert(
+  test('each wire codec decodes any messages that it has encoded', async () => {
+    await fc.assert(
       fc.property(frame, (messages) => {
         expect(codec.decode(codec.encode(messages))).toEqual(messages);
       }),
     );
   });
 
-  test('each wire codec throws only ProtocolError when it decodes random input', () => {
-    fc.assert(
+  test('each wire codec throws only ProtocolError when it decodes random input', async () => {
+    await fc.assert(
       fc.property(codec === jsonCodec ? fc.string() : fc.uint8Array({ maxLength: 200 }), (input) => {
         toleratesProtocolError(() => codec.decode(input));
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { endOfJson } from '../../src/protocol/json-end.ts';
 
@@ -20,8 +20,8 @@ test.each([
   expect(endOfJson(right + wrong)).toBe(right.length);
 });
 
-test('endOfJson(), which locates syntax errors, returns the full length for valid JSON', () => {
-  fc.assert(
+test('endOfJson(), which locates syntax errors, returns the full length for valid JSON', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), fc.constantFrom('', ' ', '\t', 2), (value, space) => {
       const text = JSON.stringify(value, null, space);
       expect(endOfJson(text)).toBe(text.length);
@@ -29,7 +29,7 @@ test('endOfJson(), which locates syntax errors, returns the full length for vali
   );
 });
 
-test('endOfJson(), which locates syntax errors, returns the length of a valid prefix of corrupt JSON', () => {
+test('endOfJson(), which locates syntax errors, returns the length of a valid prefix of corrupt JSON', async () => {
   const damaged = fc
     .tuple(fc.jsonValue(), fc.nat(), fc.constantFrom('', '"', ',', '}', 'x', '\n', '\\'))
     .map(([value, at, more]) => {
@@ -44,7 +44,7 @@ test('endOfJson(), which locates syntax errors, returns the length of a valid pr
       return false;
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(damaged, (text) => {
       const end = endOfJson(text);
       expect(endOfJson(text.slice(0, end))).toBe(end);

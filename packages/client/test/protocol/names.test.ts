@@ -7,7 +7,7 @@ import {
   originalName,
   utf8ByteLength,
 } from '@lockd/client/protocol';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
 /** Arbitrary UTF-16, biased toward surrogates and escape characters. */
@@ -23,16 +23,16 @@ const utf16 = fc
   .map((units) => String.fromCharCode(...units));
 
 describe('canonical names', () => {
-  test('escaping a lock name for the wire and unescaping it restores any UTF-16 string', () => {
-    fc.assert(
+  test('escaping a lock name for the wire and unescaping it restores any UTF-16 string', async () => {
+    await fc.assert(
       fc.property(utf16, (name) => {
         expect(originalName(canonicalName(name))).toBe(name);
       }),
     );
   });
 
-  test('escaped lock names round-trip through MessagePack', () => {
-    fc.assert(
+  test('escaped lock names round-trip through MessagePack', async () => {
+    await fc.assert(
       fc.property(utf16, (name) => {
         const canonical = canonicalName(name);
         expect(msgpackCodec.decode(msgpackCodec.encode([[canonical]]))).toEqual([[canonical]]);
@@ -40,8 +40,8 @@ describe('canonical names', () => {
     );
   });
 
-  test('different lock names stay different after escaping', () => {
-    fc.assert(
+  test('different lock names stay different after escaping', async () => {
+    await fc.assert(
       fc.property(utf16, utf16, (a, b) => {
         expect(canonicalName(a) === canonicalName(b)).toBe(a === b);
       }),
@@ -49,8 +49,8 @@ describe('canonical names', () => {
     expect(canonicalName('x\ud800')).not.toBe(canonicalName('x\ud801'));
   });
 
-  test("the server's escaping of lock names is idempotent, and leaves names that the SDK has escaped unchanged", () => {
-    fc.assert(
+  test("the server's escaping of lock names is idempotent, and leaves names that the SDK has escaped unchanged", async () => {
+    await fc.assert(
       fc.property(utf16, (name) => {
         const canonical = canonicalName(name);
         expect(escapeLoneSurrogates(canonical)).toBe(canonical);
@@ -64,8 +64,8 @@ describe('canonical names', () => {
     expect(escapeLoneSurrogates('a\ud800')).toBe(canonicalName('a\ud800'));
   });
 
-  test('a lock name must have 1 to 512 bytes in UTF-8', () => {
-    fc.assert(
+  test('a lock name must have 1 to 512 bytes in UTF-8', async () => {
+    await fc.assert(
       fc.property(utf16, (name) => {
         expect(utf8ByteLength(name)).toBe(Buffer.byteLength(name));
       }),

@@ -7,7 +7,7 @@ import {
   parseServerMessage,
   type RawMessage,
 } from '@lockd/client/protocol';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { toleratesProtocolError } from './tolerates.ts';
 
@@ -55,9 +55,9 @@ describe('what a server accepts', () => {
     expect(() => parseHello(hello)).toThrow(ProtocolError);
   });
 
-  test('parseHello() throws only ProtocolError for arbitrary fields', () => {
+  test('parseHello() throws only ProtocolError for arbitrary fields', async () => {
     const field = fc.constantFrom('client', 'identity', 'life', 'credentials', 'clusterId', 'sessions', 'onlyLeader');
-    fc.assert(
+    await fc.assert(
       fc.property(field, anything, (name, value) => {
         toleratesProtocolError(() => parseHello({ version: 1, [name]: value }));
       }),
@@ -105,7 +105,7 @@ describe('what a server accepts', () => {
     expect(parseClientMessage(['frobnicate', 1])).toBeUndefined();
   });
 
-  test('parseClientMessage() throws only ProtocolError for arbitrary input', () => {
+  test('parseClientMessage() throws only ProtocolError for arbitrary input', async () => {
     const names = fc.constantFrom(
       'hello',
       'open',
@@ -125,7 +125,7 @@ describe('what a server accepts', () => {
       'list',
       'status',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(names, fc.array(fc.oneof(fc.nat(), anything), { maxLength: 9 }), (name, rest) => {
         toleratesProtocolError(() => parseClientMessage([name, ...rest]));
       }),
@@ -170,7 +170,7 @@ describe('what a client accepts', () => {
     expect(() => parseServerMessage(raw as RawMessage)).toThrow(ProtocolError);
   });
 
-  test('parseServerMessage() throws only ProtocolError for arbitrary input', () => {
+  test('parseServerMessage() throws only ProtocolError for arbitrary input', async () => {
     const names = fc.constantFrom(
       'welcome',
       'opened',
@@ -189,7 +189,7 @@ describe('what a client accepts', () => {
       'error',
       'goodbye',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(names, fc.array(fc.oneof(fc.nat(), anything), { maxLength: 9 }), (name, rest) => {
         toleratesProtocolError(() => parseServerMessage([name, ...rest]));
       }),

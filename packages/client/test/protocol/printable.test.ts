@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { printable, printableJson } from '../../src/protocol/index.ts';
 
@@ -37,8 +37,8 @@ describe('displaying untrusted text', () => {
     },
   );
 
-  test('printable() removes all control and invisible characters from its output, and is idempotent', () => {
-    fc.assert(
+  test('printable() removes all control and invisible characters from its output, and is idempotent', async () => {
+    await fc.assert(
       fc.property(anyText, (text) => {
         const shown = printable(text);
         expect(shown).not.toMatch(UNSEEN);
@@ -47,16 +47,16 @@ describe('displaying untrusted text', () => {
     );
   });
 
-  test('the output of printableJson() parses back to the original value', () => {
-    fc.assert(
+  test('the output of printableJson() parses back to the original value', async () => {
+    await fc.assert(
       fc.property(anyText, (text) => {
         expect(JSON.parse(printableJson([text, { [text]: text }]))).toEqual([text, { [text]: text }]);
       }),
     );
   });
 
-  test('printable() displays different lock names differently, even after Unicode normalization', () => {
-    fc.assert(
+  test('printable() displays different lock names differently, even after Unicode normalization', async () => {
+    await fc.assert(
       fc.property(anyText, anyText, (a, b) => {
         fc.pre(a !== b);
         for (const as of ['name', 'word'] as const)

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { LeaderRouting } from '../../src/connection/leader-routing.ts';
 import { usableMs, withGrace } from '../../src/protocol/index.ts';
@@ -14,8 +14,8 @@ describe('counting a lease', () => {
     expect(elapsedMs(at(0), at(10, -500))).toBe(10);
   });
 
-  test('a lease expires on the client before it does on the server, for any delay and any clock drift that chrony allows (guarantee 7)', () => {
-    fc.assert(
+  test('a lease expires on the client before it does on the server, for any delay and any clock drift that chrony allows (guarantee 7)', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: MIN_LEASE_MS, max: 604_800_000 }),
         // Clock drift of client and leader, in ppm. chrony slews by up to a twelfth.
@@ -77,8 +77,8 @@ describe('LeaseRenewer', () => {
 });
 
 describe('DeadlineHeap', () => {
-  test('the timer heap returns due deadlines in order, after any removals', () => {
-    fc.assert(
+  test('the timer heap returns due deadlines in order, after any removals', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(1000), fc.boolean()), { maxLength: 200 }), (entries) => {
         const heap = new DeadlineHeap();
         const items = entries.map(([dueMs, stays]) => ({

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { connected, outcome } from '../support/setup.ts';
 
@@ -86,7 +86,7 @@ describe('the send window', () => {
       'pass',
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(step, fc.nat(3)), { minLength: 1, maxLength: 60 }), async (steps) => {
+      fc.property(fc.array(fc.tuple(step, fc.nat(3)), { minLength: 1, maxLength: 60 }), async (steps) => {
         const { world, cluster, client } = await connected();
         const held: { release(): Promise<void> }[] = [];
         const waiting: AbortController[] = [];

@@ -54,7 +54,7 @@ export class World {
   /** Advances virtual time by `ms`, and runs each timer and its effects in order. */
   async advance(ms: number): Promise<void> {
     await this.settle();
-    for (let leftMs = ms, isOver = false; !isOver; ) {
+    for (let leftMs = ms, isOver = false; !isOver;) {
       const waitMs = Math.min(this.clock.waitMs, ...this.clusters.map((cluster) => cluster.waitMs));
       const stepMs = Math.min(waitMs, leftMs);
       leftMs -= stepMs;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CronTimes } from '../../src/time/cron-times.ts';
 
@@ -64,7 +64,7 @@ test('the changes include skipped and repeated times that end at midnight', () =
 
 test.each(CHANGES.map((change) => [change.zone, iso(change.at), change] as const))(
   'in %s, each fixed time around the change of %s has one tick',
-  (zone, _, change) => {
+  async (zone, _, change) => {
     const local = new Date(change.at + change.before);
     const nearHours = [-1, 0, 1, 2].map((shift) => (local.getUTCHours() + 24 + shift) % 24);
     const patterns = fc.record({
@@ -91,7 +91,7 @@ test.each(CHANGES.map((change) => [change.zone, iso(change.at), change] as const
     const examples = [[0], [0, 1]].map((shifts): [{ minutes: number[]; hours: number[]; weekday: undefined }] => [
       { minutes: [0, 30], hours: shifts.map((shift) => (local.getUTCHours() + shift) % 24), weekday: undefined },
     ]);
-    fc.assert(check, { numRuns: 5, examples });
+    await fc.assert(check, { numRuns: 5, examples });
   },
 );
 

@@ -248,7 +248,7 @@ function removalsIn(bytes: Buffer): Removal[] {
 function rangesIn(bytes: Buffer, text: string): (readonly [from: number, to: number])[] {
   const start = Buffer.from(text);
   const ranges: (readonly [number, number])[] = [];
-  for (let at = bytes.indexOf(start); at >= 0; ) {
+  for (let at = bytes.indexOf(start); at >= 0;) {
     const end = bytes.indexOf(NEWLINE, at);
     if (end < 0) break;
     // Accept a match only at the start of a line, because users' metadata may contain the same text.

@@ -1,5 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
-import { createServer, IncomingMessage, type Server, type ServerOptions, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type Server, type ServerOptions, type ServerResponse } from 'node:http';
 import type { Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -106,7 +106,7 @@ export class Listener {
     // Without TCP keep-alive, the connection of a client that vanished would stay open forever.
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_AFTER_MS };
     const streams = new Streams({ maxConnections, maxOverflow, scarceFromHandle, onTurnedAway });
-    const server = serverFor({ ...timeouts, ...keepAlive, IncomingMessage: Http1Request }, options, streams);
+    const server = serverFor({ ...timeouts, ...keepAlive, shouldUpgradeCallback }, options, streams);
     // Otherwise Node.js drops the response to a client that has closed only its sending side, as `nc -N` does.
     Object.assign(server, { httpAllowHalfOpen: true });
     // If connections beyond the limit are allowed, `streams` enforces the limit instead of the server, whose count
@@ -202,19 +202,10 @@ function senderOf({ headers, socket }: IncomingMessage, streams: Streams): Socke
 
 /**
  * Ignores offers to upgrade to anything but WebSocket. Java's HTTP client offers HTTP/2 by default, and Apache's offers
- * TLS. Node.js would give such a request to the WebSocket server, which refuses it. The server option
- * `shouldUpgradeCallback` does not exist in Node.js 20.
+ * TLS. Node.js would give such a request to the WebSocket server, which refuses it.
  */
-class Http1Request extends IncomingMessage {
-  declare private offersUpgrade: boolean;
-
-  get upgrade(): boolean {
-    return this.offersUpgrade && this.headers.upgrade?.toLowerCase() === 'websocket';
-  }
-
-  set upgrade(value: boolean) {
-    this.offersUpgrade = value;
-  }
+function shouldUpgradeCallback({ headers }: IncomingMessage): boolean {
+  return headers.upgrade?.toLowerCase() === 'websocket';
 }
 
 /** Splits an HTTP request target into the authority (if it is an absolute URL), the path and the query string. */
@@ -231,8 +222,8 @@ function normalizeTarget(request: IncomingMessage): void {
 }
 
 /**
- * Returns the client's certificate if the trusted CA has signed it. `authorized` alone is not enough: Node 20 and 22
- * set it on every resumed TLS 1.3 connection, even if the client has never presented a certificate.
+ * Returns the client's certificate if the trusted CA has signed it. `authorized` alone does not prove that a resumed
+ * connection has a certificate.
  */
 function certificateOf(stream: Partial<TLSSocket>): X509Certificate | undefined {
   return stream.authorized === true ? stream.getPeerX509Certificate?.() : undefined;

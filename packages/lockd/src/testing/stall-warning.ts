@@ -50,7 +50,7 @@ export class StallWarning {
     if (this.#isArmed || this.#isOver) return;
     this.#isArmed = true;
     const moves = this.#moves;
-    // On Node.js 20, `node:test` fails a stuck test and exits before this timer fires.
+    // A test runner can fail a stuck test and exit before this timer fires.
     const forgetExit = onFailedExit(() => void this.#check());
     this.#clock.after(TIMEOUT_MS, () => {
       forgetExit();

@@ -1,5 +1,5 @@
 import { nodeId } from '@lockd/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   awaitsCopies,
@@ -158,10 +158,10 @@ describe('embedded instances, with A as the leader', () => {
     },
   );
 
-  test('the autopilot spreads any three voters over the most zones and machines by swapping one at a time, and keeps the leader', () => {
+  test('the autopilot spreads any three voters over the most zones and machines by swapping one at a time, and keeps the leader', async () => {
     const domain = fc.tuple(fc.nat(3), fc.nat(2)).map((numbers) => numbers.join('/'));
     const count = (domains: string[]) => [domains.map((each) => each[0]), domains].map((all) => new Set(all).size);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(domain, { minLength: 3, maxLength: 7 }), (domains) => {
         let all = members(domains.map((each, at) => `${'ABCdefg'[at]}@${each}`).join(' '));
         const view = { mode: 'embedded', minVoters: 1, leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
@@ -331,9 +331,9 @@ describe('minVoters: 3, with A as the leader', () => {
       expect(isKept(view, nodeId('C'))).toBe(false);
   });
 
-  test('three voters stay three while the leader has room on its disk', () => {
+  test('three voters stay three while the leader has room on its disk', async () => {
     const others = fc.array(fc.constantFrom('', ...Object.keys(STATES)), { minLength: 2, maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom('', 'leaving', 'overdue'), others, (own, states) => {
         const change = nextChange(viewOf([own, ...states].map((state, at) => `${'ABCdefg'[at]}:${state}`).join(' ')));
         expect(change?.type === 'voters' ? new Set(change.voters).size : 3).toBe(3);
@@ -409,7 +409,7 @@ describe('a cluster that was full lately, with A as the leader', () => {
     expect(['A B C d e f:behind', 'A B C d e f:applying', 'A B C d e f'].map(awaits)).toEqual([true, true, false]);
   });
 
-  test('with any clocks and failure domains, the changes end, and the three newest instances are members', () => {
+  test('with any clocks and failure domains, the changes end, and the three newest instances are members', async () => {
     const instance = fc.record({
       startedMs: fc.nat(20).map((steps) => 700 * steps),
       failureDomain: fc.constantFrom(undefined, 'x/1', 'x/1', 'x/1', 'x/2', 'y/3', 'z/4'),
@@ -419,7 +419,7 @@ describe('a cluster that was full lately, with A as the leader', () => {
         .map(({ startedMs }) => startedMs)
         .sort((a, b) => b - a)
         .slice(0, 3);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(instance, { minLength: 16, maxLength: 16 }), (drawn) => {
         const all = members('A B C d e f g h i j k l m n o p').map((member, at) => ({ ...member, ...drawn[at] }));
         let seated = all.slice(0, 3);

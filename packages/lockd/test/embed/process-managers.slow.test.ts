@@ -190,20 +190,18 @@ test('node:cluster workers keep their locks when the worker that runs the node e
   await expectSafe(client, lock);
 });
 
-// Later versions of Node.js also report the imports of worker threads to the watcher.
-test.each([process.execPath, process.env['LOCKD_OTHER_NODE'] || []].flat())(
-  'a held lock survives when the Node.js binary %s, run with --watch, restarts the process that runs the embedded node',
-  { timeout: 300_000 },
-  async (node) => {
-    const program = join(directory, 'program.mjs');
-    const save = (): void =>
-      writeFileSync(program, `import ${JSON.stringify(pathToFileURL(here('loaded-worker.mjs')))};`);
-    save();
-    const watcher = spawn(node, ['--watch', program], { env: environment, detached: true, stdio: 'ignore' });
-    cleanups.push(() => process.kill(-(watcher.pid as number), 'SIGKILL'));
-    await untilWorking(1);
-    const { client, lock } = await survivor();
-    for (const count of [1, 2]) await step(`node --watch, change ${count}`, 1, () => replaceHost(client, save));
-    await expectSafe(client, lock);
-  },
-);
+// Node.js also reports the imports of worker threads to the watcher.
+test('a held lock survives when node --watch restarts the process that runs the embedded node', {
+  timeout: 300_000,
+}, async () => {
+  const program = join(directory, 'program.mjs');
+  const save = (): void =>
+    writeFileSync(program, `import ${JSON.stringify(pathToFileURL(here('loaded-worker.mjs')))};`);
+  save();
+  const watcher = spawn(process.execPath, ['--watch', program], { env: environment, detached: true, stdio: 'ignore' });
+  cleanups.push(() => process.kill(-(watcher.pid as number), 'SIGKILL'));
+  await untilWorking(1);
+  const { client, lock } = await survivor();
+  for (const count of [1, 2]) await step(`node --watch, change ${count}`, 1, () => replaceHost(client, save));
+  await expectSafe(client, lock);
+});

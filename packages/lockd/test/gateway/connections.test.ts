@@ -1,7 +1,7 @@
 import { SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { until } from '@lockd/testkit';
 import { RawClient } from '@lockd/testkit/raw-client';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { createNode, NodeStartError } from '../../src/index.ts';
@@ -134,7 +134,7 @@ describe('invalid messages of a client', () => {
     tags: 'thorough',
   }, async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.oneof(
           fc.uint8Array({ maxLength: 200 }),
           fc.string({ maxLength: 200 }),

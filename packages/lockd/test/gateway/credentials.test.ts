@@ -5,7 +5,7 @@ import { connect } from '@lockd/client';
 import { tokensIn } from '@lockd/client/protocol';
 import { until } from '@lockd/testkit';
 import { RawClient } from '@lockd/testkit/raw-client';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { TokenSettings } from '../../src/config/config.ts';
 import type { NodeConfiguration } from '../../src/config/settings.ts';
@@ -106,10 +106,10 @@ describe('the auth tokens of a node', () => {
     expect(() => tokensIn(comment)).toThrow(/only comments.*double quotes/);
   });
 
-  test('any auth token that is commented out opens nothing, and no client sends it', () => {
+  test('any auth token that is commented out opens nothing, and no client sends it', async () => {
     const texts = fc.noBias(fc.stringMatching(/^[!-~]{4,64}$/, { size: 'max' }));
     const forms = fc.constantFrom('#T', '##T', ' #T \r', '#"T"', "#'T'", '#"#T"', '#T # until March');
-    fc.assert(
+    await fc.assert(
       fc.property(texts, forms, (token, form) => {
         const line = form.replace('T', () => token);
         const { tokens } = tokensOf({ clientTokenFiles: [write('tokens', `${line}\nnew\n`)] });

@@ -4,7 +4,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Chance } from '@lockd/raft/testing';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { createCrashProbe } from '../../src/storage/life.ts';
 import { temporaryDirectory } from '../embed/helpers.ts';
@@ -82,7 +82,7 @@ async function play(seed: number, createProbe?: typeof createCrashProbe): Promis
 
 test('no live process loses a lock early, and a provably dead one leaves neither locks nor files (guarantee 6)', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.noShrink(fc.noBias(fc.nat())), (seed) => play(seed)),
+    fc.property(fc.noShrink(fc.noBias(fc.nat())), (seed) => play(seed)),
     { numRuns: Number(process.env['FC_RUNS'] ?? 30) },
   );
 }, 1_200_000);

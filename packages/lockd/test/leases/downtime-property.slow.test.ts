@@ -6,7 +6,7 @@ import type { HeldLock, LockClient } from '@lockd/client';
 import { redisForLocks } from '@lockd/client/redis';
 import { Chance, type SimulatedProcess } from '@lockd/raft/testing';
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { type Host, SimulatedMachine } from './simulated-machine.ts';
@@ -406,7 +406,7 @@ function redisOf(client: LockClient): Record<'set' | 'setnx', (...args: unknown[
 
 async function check(hasFaults: boolean, rareSeed: number): Promise<void> {
   const seen = { ended: 0, firstCalls: 0 };
-  const property = fc.asyncProperty(fc.noBias(fc.noShrink(fc.nat())), async (seed) => {
+  const property = fc.property(fc.noBias(fc.noShrink(fc.nat())), async (seed) => {
     const scenario = new Scenario(seed, hasFaults);
     await scenario.run();
     seen.ended += scenario.seen.ended;

@@ -1,6 +1,6 @@
 import { withGrace } from '@lockd/client/protocol';
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   type Command,
@@ -36,7 +36,7 @@ function setUp(maxProposals?: number) {
 const acquire = (key: string, ms: number): Command => [OP.keyedAcquire, key, 1, [key], 0, ms, MODE.exclusive, 0, []];
 const extend = (key: string, ms: number): Command => [OP.keyedExtend, key, 2, ms];
 
-test('a keyed lease outlasts each extend, and ends within its bound, whatever the leaders (guarantee 6)', () => {
+test('a keyed lease outlasts each extend, and ends within its bound, whatever the leaders (guarantee 6)', async () => {
   const share = (max: number) => fc.integer({ min: 1, max }).map((perMille) => perMille / 1000);
   const event = fc.record({ after: share(100), extendBy: fc.option(share(200), { freq: 2 }) });
   const lengths = fc.constantFrom(5000, 27_000, 29_000, 60_000, 300_000, 700_000);
@@ -64,7 +64,7 @@ test('a keyed lease outlasts each extend, and ends within its bound, whatever th
     expect(node.nowMs).toBeGreaterThanOrEqual(promisedMs);
     expect(node.nowMs).toBeLessThanOrEqual(promisedMs + allowedMs + extendedMs);
   });
-  fc.assert(property, { numRuns: Number(process.env['FC_RUNS'] ?? sampleSize(300)), unbiased: true });
+  await fc.assert(property, { numRuns: Number(process.env['FC_RUNS'] ?? sampleSize(300)), plugins: [fc.unbiased()] });
 });
 
 /** Elects a leader that finds extended leases of 700 s within their grace. */

@@ -1,6 +1,6 @@
 import { withGrace } from '@lockd/client/protocol';
 import { nodeId } from '@lockd/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { DeadlineHeap } from '../../src/leases/deadline-heap.ts';
 import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../../src/leases/lease-manager.ts';
@@ -637,8 +637,8 @@ describe('bounded leases, over random executions', () => {
     ms: fc.oneof(fc.constant(0), fc.nat(3000), fc.nat(20_000)),
   });
 
-  test('no session expires sooner than its TTL after an acknowledged renewal was sent (guarantee 6)', () => {
-    fc.assert(
+  test('no session expires sooner than its TTL after an acknowledged renewal was sent (guarantee 6)', async () => {
+    await fc.assert(
       fc.property(fc.array(happening, { maxLength: 120, size: 'max' }), (happenings) => {
         const fixture = new LeaseFixture();
         let leader = fixture.node();

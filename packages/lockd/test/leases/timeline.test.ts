@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { LeaseTable } from '../../src/leases/lease-types.ts';
 import {
@@ -124,9 +124,9 @@ describe('clock readings', () => {
   });
 });
 
-test('steps of the clock do not count as elapsed time where they move the time of the boot, as on macOS', () => {
+test('steps of the clock do not count as elapsed time where they move the time of the boot, as on macOS', async () => {
   const step = fc.oneof(fc.constant(0), fc.integer({ min: -3_600_000, max: 3_600_000 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(1200), step), { minLength: 30 }), (changes) => {
       let [bootMs, realMs] = [1e12, 86_400_000];
       const read = () => {

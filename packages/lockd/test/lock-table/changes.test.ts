@@ -1,5 +1,5 @@
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeCommand } from '../../src/lock-table/commands/command.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
@@ -12,8 +12,8 @@ import { chunksOf, restored, tableAt } from './table-fixture.ts';
 
 const NAMES = ['a', 'b', 'c', 'd'];
 
-test('the lock table notifies its change listener whenever a log entry changes what a watcher of a lock would see', () => {
-  fc.assert(
+test('the lock table notifies its change listener whenever a log entry changes what a watcher of a lock would see', async () => {
+  await fc.assert(
     fc.property(fc.oneof(script(60), keyedScript(60), story), fc.constantFrom(2, 1000), (steps, maxWorkPerEntry) => {
       const limits = { ...TABLE_LIMITS, maxWorkPerEntry };
       const books = new LeaderBooks(tableAt(LATEST_LEVEL, limits));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { sortedInSteps } from '../../src/lock-table/snapshot/sorted-in-steps.ts';
@@ -75,8 +75,8 @@ test('a semaphore’s limit counter reports the smallest limit among the remaini
   expect(smallest).toEqual([3, 3, 5, 9, Number.POSITIVE_INFINITY]);
 });
 
-test('the incremental merge sort gives the same result as a stable sort', () => {
-  fc.assert(
+test('the incremental merge sort gives the same result as a stable sort', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(50), { maxLength: 500, size: 'max' }), (keys) => {
       const items = keys.map((key, place) => ({ key, place }));
       const compare = (a: { key: number }, b: { key: number }): number => a.key - b.key;

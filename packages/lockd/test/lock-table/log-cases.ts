@@ -2,7 +2,7 @@
  * The logs that `node scripts/keep-logs.mjs` records. Tests replay the recorded bytes, and a release's log is recorded
  * only once. So to cover more, add a case with a new name instead of changing one.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
 import type { LevelRules } from '../../src/lock-table/commands/level-rules.ts';
 import { FIRST_LEVEL } from '../../src/lock-table/commands/levels.ts';
@@ -321,12 +321,12 @@ const DEADLOCK_CASES: Record<string, Case> = {
 };
 
 /** Writes random commands. With `isUpgraded`, the log passes through every level. */
-function generated(scripts: fc.Arbitrary<Step[]>, seed: number, isUpgraded: boolean): Case {
+async function generated(scripts: fc.Arbitrary<Step[]>, seed: number, isUpgraded: boolean): Promise<Case> {
+  const steps = (await fc.sample(scripts, { seed, numRuns: 8 })).flat();
   return (log, level) => {
     if (isUpgraded && level === FIRST_LEVEL) return false;
     const books = new LeaderBooks(log.table);
     const writer = books.writer();
-    const steps = fc.sample(scripts, { seed, numRuns: 8 }).flat();
     for (const [place, step] of steps.entries()) {
       log.raise(isUpgraded ? FIRST_LEVEL + Math.floor((place * level) / steps.length) : level);
       writer.index = log.index;
@@ -338,11 +338,13 @@ function generated(scripts: fc.Arbitrary<Step[]>, seed: number, isUpgraded: bool
   };
 }
 
-const GENERATED_CASES = Array.from({ length: 4 }, (_, seed): [string, Case][] => [
-  [`random commands ${seed}`, generated(keyedScript(200), seed, false)],
-  [`random commands on two names ${seed}`, generated(story, seed, false)],
-  [`random commands during upgrades ${seed}`, generated(keyedScript(200), 100 + seed, true)],
-]).flat();
+const GENERATED_CASES: [string, Case][] = [];
+for (let seed = 0; seed < 4; seed++)
+  GENERATED_CASES.push(
+    [`random commands ${seed}`, await generated(keyedScript(200), seed, false)],
+    [`random commands on two names ${seed}`, await generated(story, seed, false)],
+    [`random commands during upgrades ${seed}`, await generated(keyedScript(200), 100 + seed, true)],
+  );
 
 /** Leaves state in the form of each level for the next one. */
 const upgrades: Case = (log, level) => {

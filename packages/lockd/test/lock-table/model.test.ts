@@ -1,5 +1,5 @@
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
@@ -148,8 +148,8 @@ function checkTokens(calls: readonly Call[], table: LockTable, highest: Map<stri
 }
 
 describe.each(LEVELS)('the table at level %i against a naive model', (level) => {
-  test('random command sequences give the same responses, holders, waiters and fencing tokens in the lock table and in a reference model (guarantee 1)', () => {
-    fc.assert(
+  test('random command sequences give the same responses, holders, waiters and fencing tokens in the lock table and in a reference model (guarantee 1)', async () => {
+    await fc.assert(
       fc.property(script(60), (steps) => run(level, steps)),
       { numRuns: sampleSize(150) },
     );
@@ -157,8 +157,8 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
 
   test('the lock table matches a reference model when three clients contend for two locks (guarantee 1)', {
     tags: 'thorough',
-  }, () => {
-    fc.assert(
+  }, async () => {
+    await fc.assert(
       fc.property(story, (steps) => run(level, steps)),
       { numRuns: sampleSize(500) },
     );
@@ -190,8 +190,8 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
     ]);
   });
 
-  test('the lock table has the same holders and waiters as a reference model if its work is spread over many log entries', () => {
-    fc.assert(
+  test('the lock table has the same holders and waiters as a reference model if its work is spread over many log entries', async () => {
+    await fc.assert(
       fc.property(script(80), (steps) => run(level, steps, { ...TABLE_LIMITS, maxWorkPerEntry: 1 })),
       { numRuns: sampleSize(80) },
     );
@@ -199,8 +199,8 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
 
   test('the lock table matches a reference model for random sequences of up to 600 commands', {
     tags: 'thorough',
-  }, () => {
-    fc.assert(
+  }, async () => {
+    await fc.assert(
       fc.property(script(600), (steps) => run(level, steps)),
       { numRuns: sampleSize(6) },
     );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Command, MODE, OP, type Options } from '../../src/lock-table/commands/definitions.ts';
 
 /**

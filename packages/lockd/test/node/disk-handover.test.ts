@@ -76,7 +76,7 @@ describe('a leader whose disk is almost full', () => {
 
   /** Runs the check on all nodes until no more transfers happen. */
   function settle(): void {
-    for (let before = -1; before !== moves; ) {
+    for (let before = -1; before !== moves;) {
       before = moves;
       for (const node of nodes.values()) node.check();
       if (moves > 100) throw new Error('the office goes round without end');

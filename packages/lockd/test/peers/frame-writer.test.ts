@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Unpackr } from 'msgpackr';
 import { expect, test } from 'vitest';
 import { type FrameValue, writeFrame } from '../../src/peers/frame-writer.ts';
@@ -21,8 +21,8 @@ const { value } = fc.letrec<{ value: FrameValue }>((tie) => ({
   ),
 }));
 
-test('msgpackr decodes any value that writeFrame encodes', () => {
-  fc.assert(
+test('msgpackr decodes any value that writeFrame encodes', async () => {
+  await fc.assert(
     fc.property(value, (sent) => {
       expect(unpackr.unpack(writeFrame(sent))).toEqual(sent);
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { condition } from '../../src/explain/conditions.ts';
 import { decodeHealthReport, encodeHealthReport } from '../../src/peers/health-report.ts';
@@ -13,8 +13,8 @@ test('a node’s health report is truncated to a bounded size, and keeps its fir
   expect(decodeHealthReport(json)?.conditions.slice(0, 2)).toEqual(first);
 });
 
-test('decodeHealthReport() ignores a malformed report, and drops malformed conditions from a valid one', () => {
-  fc.assert(
+test('decodeHealthReport() ignores a malformed report, and drops malformed conditions from a valid one', async () => {
+  await fc.assert(
     fc.property(fc.json(), fc.array(fc.jsonValue({ maxDepth: 2 })), (json, conditions) => {
       expect([decodeHealthReport(json), decodeHealthReport(`${json}]`)]).toEqual([undefined, undefined]);
       expect(decodeHealthReport(JSON.stringify({ conditions, ...REST }))).toEqual({ conditions: [], ...REST });

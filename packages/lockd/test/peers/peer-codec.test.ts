@@ -1,5 +1,5 @@
 import { EntryRun, type LogIndex, type Message, type NodeId, type Term } from '@lockd/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Packr } from 'msgpackr';
 import { describe, expect, test } from 'vitest';
 import type { AppPayload } from '../../src/peers/app-payload.ts';
@@ -107,8 +107,8 @@ const message: fc.Arbitrary<Message> = fc.oneof(
 ) as fc.Arbitrary<Message>;
 
 describe('frames between nodes', () => {
-  test('every Raft message is unchanged after encoding and decoding as a peer frame', () => {
-    fc.assert(
+  test('every Raft message is unchanged after encoding and decoding as a peer frame', async () => {
+    await fc.assert(
       fc.property(fc.array(message, { maxLength: 10 }), (messages) => {
         const arrived = roundTrip(messages.map(encodeMessage)).map((item) =>
           item.kind === 'raft' ? plain(item.message) : item,
@@ -223,8 +223,8 @@ describe('malformed frames', () => {
     expect(() => unpackFrame(frame, FROM, TO)).toThrow(/lists/);
   });
 
-  test('decoding arbitrary bytes as a peer frame either succeeds or throws MalformedFrame', () => {
-    fc.assert(
+  test('decoding arbitrary bytes as a peer frame either succeeds or throws MalformedFrame', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array({ maxLength: 300 }),

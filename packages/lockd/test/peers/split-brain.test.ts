@@ -1,5 +1,5 @@
 import type { RecoveryStanding } from '@lockd/raft/node';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { quarantineAfter, type Side } from '../../src/peers/split-brain.ts';
 
@@ -116,7 +116,7 @@ test('a newly bootstrapped node does not assume a split brain if a larger cluste
   expect(quarantineAfter(bootstrapped, side('n2', 3, true), false)).toBeUndefined();
 });
 
-test('if a lost cluster was recovered twice, as two single-node clusters, exactly one of them stops when they meet', () => {
+test('if a lost cluster was recovered twice, as two single-node clusters, exactly one of them stops when they meet', async () => {
   const recovered = (clusterId: string): fc.Arbitrary<Side> =>
     fc
       .tuple(fc.constantFrom('n1', 'n2'), fc.constantFrom('pending', 'alone'), fc.nat(1), fc.boolean())
@@ -124,7 +124,7 @@ test('if a lost cluster was recovered twice, as two single-node clusters, exactl
         ...side(name, 1, state === 'alone', { state, firstIndex, isSuccessor }),
         clusterId,
       }));
-  fc.assert(
+  await fc.assert(
     fc.property(recovered('a'), recovered('b'), (one, other) => {
       expect([quarantineAfter(one, other, true), quarantineAfter(other, one, true)].filter(Boolean)).toHaveLength(1);
     }),

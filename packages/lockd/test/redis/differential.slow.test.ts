@@ -1,7 +1,7 @@
 /** Sends the same random commands and scripts to a real Redis and to the adapter, and compares what they do. */
 import { createHash } from 'node:crypto';
 import type { LockClient, LockdError } from '@lockd/client';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { redisForLocks } from 'lockd/redis';
 import { createClient } from 'redis';
@@ -207,7 +207,7 @@ describe.skipIf(LACKS_REDIS)('compared with a real Redis', { timeout: 600_000 },
       { arbitrary: fc.constantFrom('time passes', 'time passes', 'another adapter takes over'), weight: 2 },
     );
     const names = ['a', 'b', 'ü 1', 'x', 'y'];
-    const property = fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 60, size: 'max' }), async (steps) => {
+    const property = fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: 'max' }), async (steps) => {
       await Promise.all([redis.flushall(), redis.script('FLUSH'), newAdapter().del(names)]);
       let adapter = newAdapter();
       let inherited = new Set<unknown>();
@@ -239,7 +239,7 @@ describe.skipIf(LACKS_REDIS)('compared with a real Redis', { timeout: 600_000 },
 
   test('generated variants of the Lua release and extend scripts have the same reply and effect in the adapter as in Redis', async () => {
     await fc.assert(
-      fc.asyncProperty(scripts, (lua) => compareScript(lua)),
+      fc.property(scripts, (lua) => compareScript(lua)),
       { numRuns: 2 * RUNS },
     );
   });
@@ -247,7 +247,7 @@ describe.skipIf(LACKS_REDIS)('compared with a real Redis', { timeout: 600_000 },
   test('a randomly mutated Lua lock script is either refused by the Redis adapter, or behaves as in Redis', async () => {
     const outcomes = new Set<boolean>();
     await fc.assert(
-      fc.asyncProperty(mutants, async (lua) => void outcomes.add(await compareScript(lua))),
+      fc.property(mutants, async (lua) => void outcomes.add(await compareScript(lua))),
       // Do not shrink a failing script: it is already short, and shrinking takes minutes.
       { numRuns: 15 * RUNS, endOnFailure: true },
     );

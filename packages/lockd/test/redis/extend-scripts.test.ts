@@ -5,7 +5,7 @@ import { redisForLocks } from 'lockd/redis';
 import { expect, onTestFinished, test } from 'vitest';
 import { testCluster } from '../../src/testing/index.ts';
 
-// The package needs Node.js 22, and does not export its scripts.
+// The package does not export its scripts.
 const universal = readFileSync(createRequire(import.meta.url).resolve('redlock-universal'), 'utf8');
 const OF_UNIVERSAL = /ATOMIC_EXTEND_SCRIPT = `([^`]+)`/.exec(universal)?.[1] as string;
 const WITH_REASON = `local owner = redis.call('GET', KEYS[1])

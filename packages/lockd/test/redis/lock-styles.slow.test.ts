@@ -1,7 +1,7 @@
 /** Runs hand-written locks on several adapters beside a model of Redis, and checks that model against the server. */
 import type { LockClient } from '@lockd/client';
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
 import { type RedisForLocksOptions, redisForLocks } from 'lockd/redis';
 import { type TestCluster, testCluster } from 'lockd/testing';
@@ -27,7 +27,7 @@ test.each([
   ['in any style, a job that holds its lock in Redis also holds it in lockd', false],
   ['jobs that check their unique value get the same replies as from Redis', true],
 ])('%s', { timeout: 600_000 }, async (_title, isCareful) => {
-  const property = fc.asyncProperty(programs(isCareful), async (jobs) => {
+  const property = fc.property(programs(isCareful), async (jobs) => {
     const key = `key ${++keyCount}`;
     const model = new ModelKey();
     const adapters = clients.map((client) => adapterOf(client));
@@ -68,7 +68,7 @@ describe.skipIf(LACKS_REDIS)('with a real Redis', { timeout: 600_000 }, () => {
   test('the model gives the same replies as the server', async () => {
     // Durations are so long that only the test makes a key expire.
     const scale = 10_000;
-    const property = fc.asyncProperty(programs(false), async (jobs) => {
+    const property = fc.property(programs(false), async (jobs) => {
       const key = `key ${++keyCount}`;
       const model = new ModelKey();
       await run(jobs, {

@@ -1,5 +1,5 @@
 /** Generates jobs that lock one key in the ways that applications write by hand, and models that key in Redis. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Redis } from 'ioredis';
 
 /** Jobs act once a tick. Every duration ends between two ticks, so no expiry is a close call. */

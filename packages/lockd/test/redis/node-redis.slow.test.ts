@@ -13,8 +13,6 @@ import { LACKS_REDIS, type RedisServer, startRedis } from './servers.ts';
 
 const RELEASE = "if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end return redis.call('del', KEYS[1])";
 
-const newerNode = Number.parseInt(process.versions.node, 10) >= 22 ? process.execPath : process.env['LOCKD_OTHER_NODE'];
-
 describe.skipIf(LACKS_REDIS)('node-redis clients and libraries, with a real Redis', () => {
   let server: RedisServer;
   let nodes: TestNodes;
@@ -83,15 +81,11 @@ describe.skipIf(LACKS_REDIS)('node-redis clients and libraries, with a real Redi
     }
   });
 
-  test.skipIf(newerNode === undefined && process.env['CI_REQUIRE_ALL'] !== '1')(
-    'redlock-universal behaves the same on the Redis adapter as on Redis (needs Node.js 22, or LOCKD_OTHER_NODE)',
-    { timeout: 120_000 },
-    async () => {
-      const program = fileURLToPath(new URL('redlock-universal.mjs', import.meta.url));
-      const { stdout } = await promisify(execFile)(newerNode as string, [program, `${port}`, endpoint]);
-      const { inRedis, inLockd, errors } = JSON.parse(stdout) as Record<string, unknown[]>;
-      expect(inRedis?.slice(-2)).toEqual([[false, true], null]);
-      expect({ inLockd, errors }).toEqual({ inLockd: Array(4).fill(inRedis), errors: [] });
-    },
-  );
+  test('redlock-universal behaves the same on the Redis adapter as on Redis', { timeout: 120_000 }, async () => {
+    const program = fileURLToPath(new URL('redlock-universal.mjs', import.meta.url));
+    const { stdout } = await promisify(execFile)(process.execPath, [program, `${port}`, endpoint]);
+    const { inRedis, inLockd, errors } = JSON.parse(stdout) as Record<string, unknown[]>;
+    expect(inRedis?.slice(-2)).toEqual([[false, true], null]);
+    expect({ inLockd, errors }).toEqual({ inLockd: Array(4).fill(inRedis), errors: [] });
+  });
 });

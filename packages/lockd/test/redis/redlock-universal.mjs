@@ -1,4 +1,4 @@
-// Uses redlock-universal, which needs Node.js 22, and prints what it observed with each kind of client as JSON.
+// Uses redlock-universal, and prints what it observed with each kind of client as JSON.
 // Arguments: the port of a Redis, and the endpoint of a lockd node.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@lockd/client';

@@ -1,5 +1,5 @@
 /** Generates scripts of the shape "if the value is mine, delete or expire", and mutants of them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /**
  * The arguments of every generated script. The lock's value is in `ARGV[1]`, `ARGV[3]` and `KEYS[2]`, and the duration

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { GroupCommit } from '../../src/requests/group-commit.ts';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
@@ -70,11 +70,11 @@ describe('GroupCommit', () => {
     expect(groupCommit.shouldFlush(10, 0, 100)).toBe(true);
   });
 
-  test('group commit never delays a command beyond its deadline, for any arrival pattern', () => {
+  test('group commit never delays a command beyond its deadline, for any arrival pattern', async () => {
     const steps = fc.array(fc.record({ come: fc.nat(300), uncommitted: fc.nat(300), afterMs: fc.nat(3) }), {
       maxLength: 200,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (happening) => {
         const groupCommit = new GroupCommit();
         let nowMs = 0;

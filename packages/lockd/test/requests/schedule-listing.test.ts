@@ -1,5 +1,5 @@
 import { type AcquireOptions, noteKey, type SchedulePage, type ScheduleQuery } from '@lockd/client/protocol';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { scheduleOf } from '../../src/explain/schedule-report.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
@@ -194,7 +194,7 @@ describe('a name that other jobs share', () => {
     });
   });
 
-  test('shows the 20 latest records, and the 20 latest of the schedule, also after a snapshot', () => {
+  test('shows the 20 latest records, and the 20 latest of the schedule, also after a snapshot', async () => {
     const kinds = fc.constantFrom('succeeds', 'fails', 'crashes', 'runNow', 'forgotten');
     const steps = fc.array(fc.tuple(kinds, fc.constantFrom(0, 0, 1, 25)), { minLength: 1, maxLength: 25, size: 'max' });
     const property = fc.property(steps, (history) => {
@@ -214,7 +214,7 @@ describe('a name that other jobs share', () => {
       expect(keysIn(table)).toEqual(expected);
       expect(keysIn(restored(chunksOf(table.beginSnapshot())))).toEqual(expected);
     });
-    fc.assert(property, { numRuns: 40 });
+    await fc.assert(property, { numRuns: 40 });
   });
 
   test('shows the latest tick that a cronJob has run, but not a backfill or a removed record', () => {
@@ -272,7 +272,7 @@ test('listing 10,000 schedules reads ten times as much as listing 1,000, and no 
       return read(name);
     };
     const names: string[] = [];
-    for (let isMore = true; isMore; ) {
+    for (let isMore = true; isMore;) {
       const page = schedules.page(BY_NAME, names.at(-1));
       names.push(...page.schedules.map(({ name }) => name));
       isMore = page.isMore;
@@ -285,14 +285,14 @@ test('listing 10,000 schedules reads ten times as much as listing 1,000, and no 
   expect(large / small).toBeCloseTo(10, 1);
 });
 
-test('the index of names stays sorted through additions and deletions', () => {
+test('the index of names stays sorted through additions and deletions', async () => {
   const [index, model] = [new SortedNames(), new Set<string>()];
   const toggle = (name: string): void => {
     if (model.delete(name)) return index.delete(name);
     model.add(name);
     index.add(name);
   };
-  for (const number of fc.sample(fc.noBias(fc.nat(5000)), 5000)) toggle(String(number));
+  for (const number of await fc.sample(fc.noBias(fc.nat(5000)), { numRuns: 5000 })) toggle(String(number));
   for (const name of model) if (name > '2' && name < '4') toggle(name);
   const names: string[] = [];
   for (let some = index.from(''); some.length > 0; some = index.from(`${some.at(-1)}\0`)) names.push(...some);

@@ -1,5 +1,5 @@
 import { canonicalName } from '@lockd/client/protocol';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { StatusRow } from '../../src/cli/client/cluster-status.ts';
 import { accessWarnings } from '../../src/cli/commands/status-access.ts';
@@ -131,9 +131,9 @@ test.each([
   },
 );
 
-test('a credential has a right for a lock if and only if the lock’s name starts with one of the credential’s prefixes', () => {
+test('a credential has a right for a lock if and only if the lock’s name starts with one of the credential’s prefixes', async () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '/'), maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(text), text, (use, name) => {
       const credential = new Credential('c', { see: [], use, force: [], admin: false, quota: undefined });
       expect(credential.may('see', name, 3)).toBe(use.some((prefix) => name.startsWith(prefix)));

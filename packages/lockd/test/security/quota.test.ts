@@ -1,5 +1,5 @@
 import { REPLY } from '@lockd/client/protocol';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { recoveredState, rehearseRecovery } from '../../src/backup/recovered-state.ts';
 import { encodeCommand } from '../../src/lock-table/commands/command.ts';
@@ -148,9 +148,9 @@ test('a node proposes a session’s credential again if the log entry was lost i
 
 test('after each log entry, every credential’s quota usage equals its usage in a lock table restored from a snapshot', {
   tags: 'thorough',
-}, () => {
+}, async () => {
   let counted = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(script(60), keyedScript(60), story), (steps) => {
       const books = new LeaderBooks(tableAt(3));
       const { table } = books;

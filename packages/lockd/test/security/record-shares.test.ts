@@ -1,5 +1,5 @@
 import { type NodeStatus, tickKey } from '@lockd/client/protocol';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { recordName } from '../../src/lock-table/state/completions.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
@@ -186,7 +186,7 @@ test('counting the stored completed jobs in small batches gives the exact total,
 
 test('in random runs, a credential is never refused a job for having too many stored completed jobs while one with more is admitted', {
   tags: 'thorough',
-}, () => {
+}, async () => {
   const names = ['a/', 'a/b/', 'c/', ''];
   const file = fc
     .subarray(names)
@@ -203,7 +203,7 @@ test('in random runs, a credential is never refused a job for having too many st
     },
     { weight: 1, arbitrary: fc.record({ reload: file }) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(file, fc.array(step, { minLength: 5, maxLength: 15 }), (first, steps) => {
       let entries = first;
       const fixture = fixtureAt('count', entries, 40);

@@ -1,6 +1,6 @@
 import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { UptimeFile } from '../../src/storage/uptime.ts';
 import { temporaryDirectory } from '../embed/helpers.ts';
@@ -24,9 +24,9 @@ function machine(isEmulated: boolean) {
   return { path, pass, uptime };
 }
 
-test('a fresh uptime is read through one descriptor, until close()', () => {
+test('a fresh uptime is read through one descriptor, until close()', async () => {
   const steps = fc.array(fc.tuple(fc.integer({ min: 1, max: 120 }), fc.constantFrom(0, 0, 60_003)), { size: 'medium' });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       const { path, pass, uptime } = machine(false);
       for (const [quarters, suspendedMs] of all) expect(pass(quarters / 4, suspendedMs)).toBe(uptime.readMs());

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { printable } from '@lockd/client/protocol';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { shellWord } from '../../src/support/shell-word.ts';
 
@@ -24,16 +24,19 @@ const unit = fc.constantFrom(
   ENGLAND,
 );
 
-test.skipIf(!existsSync('/bin/bash')).each(['C', 'C.UTF-8'])('Bash reads each word back in the locale %s', (locale) => {
-  const texts = fc.sample(fc.string({ unit }), 300);
-  const words = texts.map(shellWord).join(' ');
-  const output = execFileSync('/bin/bash', ['--norc', '-c', `printf '%s\\0' ${words}`], {
-    env: { LC_ALL: locale },
-    encoding: 'utf8',
-  });
-  expect(output.split('\0').slice(0, -1)).toEqual(texts);
-  expect(printable(words)).toBe(words);
-});
+test.skipIf(!existsSync('/bin/bash')).each(['C', 'C.UTF-8'])(
+  'Bash reads each word back in the locale %s',
+  async (locale) => {
+    const texts = await fc.sample(fc.string({ unit }), { numRuns: 300 });
+    const words = texts.map(shellWord).join(' ');
+    const output = execFileSync('/bin/bash', ['--norc', '-c', `printf '%s\\0' ${words}`], {
+      env: { LC_ALL: locale },
+      encoding: 'utf8',
+    });
+    expect(output.split('\0').slice(0, -1)).toEqual(texts);
+    expect(printable(words)).toBe(words);
+  },
+);
 
 test('a character that no argument can contain does not shorten the word', () => {
   expect(shellWord('a\0b\ud800')).toBe(String.raw`$'a\\u0000b\\ud800'`);

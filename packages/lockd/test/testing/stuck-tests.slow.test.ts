@@ -1,4 +1,4 @@
-/** Runs tests with mistakes under `node:test`, which on Node.js 20 exits as soon as a test is stuck. */
+/** Runs tests with mistakes under `node:test`. */
 import { fileURLToPath } from 'node:url';
 import { Subprocess } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';

@@ -106,7 +106,7 @@ export class Application {
 
   /** Resolves when no lock has been in use at two checks in a row, which are further apart than any retry. */
   async untilIdle(): Promise<void> {
-    for (let idleChecks = 0; idleChecks < 2; ) {
+    for (let idleChecks = 0; idleChecks < 2;) {
       await this.cluster.sleep(700);
       const isBusy = (await this.serving[0].locks.list()).some(({ name }) => name.includes(this.name));
       idleChecks = isBusy ? 0 : idleChecks + 1;

@@ -2,7 +2,7 @@
 import type * as current from '@lockd/client';
 import { connectFor } from '@lockd/client/for-embed';
 import { Release } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { id, ignore, range } from './each-fixture.ts';
 import { DAILY, MINUTELY, setUp } from './schedule-fixture.ts';
@@ -88,7 +88,7 @@ async function play({ pattern, count, failing, events }: History, step: string, 
 }
 
 /** Set `SCHEDULE_HISTORIES` to search more histories. */
-const RUNS = { numRuns: Number(process.env['SCHEDULE_HISTORIES'] ?? 2), endOnFailure: true, unbiased: true };
+const RUNS = { numRuns: Number(process.env['SCHEDULE_HISTORIES'] ?? 2), endOnFailure: true, plugins: [fc.unbiased()] };
 
 test(
   'counts change no run, record, report or time of close(), beside instances of the last release',
@@ -97,7 +97,7 @@ test(
     onTestFinished(() => release.remove());
     const old = await release.client();
     await fc.assert(
-      fc.asyncProperty(histories, async (history) => {
+      fc.property(histories, async (history) => {
         const [counted, uncounted] = [await play(history, 'send', old), await play(history, UNCOUNTED_STEP, old)];
         expect([counted.hasCounts, uncounted.hasCounts]).toEqual([true, false]);
         expect(counted.log).toEqual(uncounted.log);

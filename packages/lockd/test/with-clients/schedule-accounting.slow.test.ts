@@ -5,7 +5,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { LockClient, ScheduledJob, SkippedMessage } from '@lockd/client';
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type OpenTestCluster, TestCluster } from 'lockd/service';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { never } from './schedule-fixture.ts';
@@ -250,13 +250,13 @@ async function play(history: History): Promise<World> {
 const RUNS = {
   numRuns: sampleSize(4) * Number(process.env['SCHEDULE_HISTORIES'] ?? 1),
   endOnFailure: true,
-  unbiased: true,
+  plugins: [fc.unbiased()],
 };
 vi.setConfig({ testTimeout: RUNS.numRuns * 2 * MINUTE });
 
 test('with a period of a minute or more, each tick has run, was paused or was reported', async () => {
   await fc.assert(
-    fc.asyncProperty(histories, async (history) => void (await play(history))),
+    fc.property(histories, async (history) => void (await play(history))),
     RUNS,
   );
 });

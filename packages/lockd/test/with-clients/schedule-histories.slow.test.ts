@@ -4,7 +4,7 @@ import type * as current from '@lockd/client';
 import { connectFor } from '@lockd/client/for-embed';
 import { HOLD_METADATA, notesOf } from '@lockd/client/protocol';
 import { firstUnlessFull, Release } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type OpenTestCluster, TestCluster } from 'lockd/service';
 import { afterAll, expect, test, vi } from 'vitest';
 import { failTick } from '../../src/cli/commands/fail-tick.ts';
@@ -340,7 +340,7 @@ class World {
     const leadMs = after(this.#now, period) - this.#now - 100;
     let pending = 5;
     const moves = fc.record({ isPause: fc.boolean(), ms: fc.integer({ min: 0, max: 150 }) });
-    const races = fc.sample(moves, { seed: seconds, numRuns: pending }).map(async ({ isPause, ms }) => {
+    const races = (await fc.sample(moves, { seed: seconds, numRuns: pending })).map(async ({ isPause, ms }) => {
       await using client = await cluster.connect();
       internet.lag(hostOf(client), 'in', 1000 * (ms % 20));
       await cluster.sleep(Math.max(0, leadMs + ms));
@@ -494,7 +494,7 @@ function play({ steps, bodies }: History, old: Version): Promise<World> {
 }
 
 /** Set `SCHEDULE_HISTORIES` to search more histories. They start from `FC_SEED`, which CI takes from the commit. */
-const RUNS = { numRuns: Number(process.env['SCHEDULE_HISTORIES'] ?? 1), endOnFailure: true, unbiased: true };
+const RUNS = { numRuns: Number(process.env['SCHEDULE_HISTORIES'] ?? 1), endOnFailure: true, plugins: [fc.unbiased()] };
 vi.setConfig({ testTimeout: RUNS.numRuns * 5 * MINUTE });
 
 test.each(
@@ -504,7 +504,7 @@ test.each(
   ]),
 )('%s', async (_, old) => {
   await fc.assert(
-    fc.asyncProperty(histories, async (history) => {
+    fc.property(histories, async (history) => {
       await play(history, old);
     }),
     RUNS,

@@ -1,5 +1,5 @@
 import type { PermitOptions } from '@lockd/client';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ignore, range } from './each-fixture.ts';
 import { setUp } from './schedule-fixture.ts';
@@ -107,7 +107,7 @@ test('after a raise, the later requests of another object still have its own lim
 test('once setLimit has resolved, the cluster has its limit, whenever the requests of its object were made', async () => {
   const [limits, times] = [fc.integer({ min: 1, max: 6 }), fc.array(fc.nat(60), { minLength: 1, maxLength: 5 })];
   await fc.assert(
-    fc.asyncProperty(limits, limits, times, async (from, to, askedMs) => {
+    fc.property(limits, limits, times, async (from, to, askedMs) => {
       const { cluster, a, lag, semaphore } = await underLoad(from);
       await semaphore.acquire();
       lag(a, 10);

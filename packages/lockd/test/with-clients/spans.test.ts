@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { ConnectOptions, LockClient, Tick } from '@lockd/client';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { DAILY, never, PREFIX, setUp, untilAborted } from './schedule-fixture.ts';
 
 type Tracer = NonNullable<ConnectOptions['tracer']>;
@@ -9,8 +9,6 @@ const nothing = (): void => {};
 /** `ended` has a line for each call of `end`: the span with its ancestors, and then all that was set on it. */
 async function setUpTracing() {
   const active = new AsyncLocalStorage<string>();
-  // On Node.js 20, each enabled storage slows every promise of the later tests in this process.
-  onTestFinished(() => active.disable());
   const ended: string[] = [];
   const startSpan = (...[name, { root, attributes }]: Parameters<Tracer['startSpan']>) => {
     const parent = root === true ? undefined : active.getStore();

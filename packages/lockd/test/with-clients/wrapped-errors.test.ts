@@ -36,7 +36,9 @@ async function campaign(lead: (term: HeldLock, locks: LockClient, other: LockCli
   process.on('unhandledRejection', listener);
   onTestFinished(() => void process.off('unhandledRejection', listener));
   let terms = 0;
-  const onError = (error: unknown) => Promise.reject(error as Error);
+  const onError = (error: unknown) => {
+    throw error;
+  };
   const running = a
     .election('poller')
     .run({ onError }, (term) => (++terms === 1 ? lead(term, a, b) : once(term.signal, 'abort')));

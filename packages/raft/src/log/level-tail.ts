@@ -59,7 +59,7 @@ export async function unfinishedFrom(file: string): Promise<number | undefined> 
  * Fills the buffer from the file's current position. Returns the bytes read, which are fewer only at the file's end.
  */
 async function fill(handle: FileHandle, buffer: Buffer): Promise<number> {
-  for (let filled = 0; ; ) {
+  for (let filled = 0; ;) {
     const { bytesRead } = await handle.read(buffer, filled, buffer.length - filled);
     filled += bytesRead;
     if (bytesRead === 0 || filled === buffer.length) return filled;
@@ -131,7 +131,7 @@ function isZero(block: Buffer, from: number, to: number): boolean {
  * crosses into a new page, which may never have been written, or if its bytes in some disk sector end with a zero.
  */
 function isTorn(block: Buffer, from: number, to: number): boolean {
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     if (at % PAGE_BYTES === 0) return true;
     const next = Math.min(to, at - (at % SECTOR_BYTES) + SECTOR_BYTES);
     if (block[next - 1] === 0) return true;

@@ -202,7 +202,7 @@ export class LogStore implements LogStorage {
   }
 
   async compact(index: LogIndex, _term: Term): Promise<void> {
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       // Delete in small batches, so that a write of new entries never waits for thousands of deletions.
       await this.#change('compacting the log', async ({ database, list, snapshot }) => {
         const upTo = Math.min(index, snapshot?.metadata.index ?? 0) as LogIndex;

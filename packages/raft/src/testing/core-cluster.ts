@@ -143,7 +143,7 @@ export class CoreCluster {
 
   /** Runs all pending sends, writes and applies, without advancing the clock. */
   run(): void {
-    for (let isAny = true; isAny; ) {
+    for (let isAny = true; isAny;) {
       isAny = false;
       for (const member of this.#members.values()) if (this.#work(member)) isAny = true;
     }

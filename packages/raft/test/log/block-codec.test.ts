@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type EntryRun, joinRuns, runOf } from '../../src/core/entry-run.ts';
 import { term } from '../../src/core/ids.ts';
@@ -56,8 +56,8 @@ describe('log blocks', () => {
     expect(digest.toString('hex')).toBe('e91abf37c2ceab95');
   });
 
-  test('log entries are unchanged after being split into storage blocks, encoded and decoded', () => {
-    fc.assert(
+  test('log entries are unchanged after being split into storage blocks, encoded and decoded', async () => {
+    await fc.assert(
       fc.property(RUNS, DIGEST, fc.integer({ min: 60, max: 400 }), (runs, digest, maxBytes) => {
         const blocks = cutIntoBlocks(runs, maxBytes);
         const decoded = blocks.map((block) => {
@@ -75,8 +75,8 @@ describe('log blocks', () => {
     );
   });
 
-  test('decodeBlock() rejects a block of log entries that has a changed byte, is truncated, or is under the wrong key', () => {
-    fc.assert(
+  test('decodeBlock() rejects a block of log entries that has a changed byte, is truncated, or is under the wrong key', async () => {
+    await fc.assert(
       fc.property(RUNS, DIGEST, fc.nat(), fc.integer({ min: 1, max: 255 }), (runs, digest, at, change) => {
         const block = runs.filter((run) => run.term === runs[0]?.term);
         const { record } = encodeBlock([joinRuns(block)], term(2), digest);

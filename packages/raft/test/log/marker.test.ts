@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { LogIndex, Term } from '../../src/core/ids.ts';
 import { decodeMarkerFile, MarkerWriter } from '../../src/log/marker.ts';
@@ -43,7 +43,7 @@ test('commits that end during a write of the marker do not make it write without
 
 test('the write of each claim begins within the lag, or as soon as the previous write has ended', () =>
   fc.assert(
-    fc.asyncProperty(fc.array(fc.nat(15), { minLength: 1 }), fc.nat(30), async (gapsMs, writeMs) => {
+    fc.property(fc.array(fc.nat(15), { minLength: 1 }), fc.nat(30), async (gapsMs, writeMs) => {
       const { writes, claimedMs } = await claimAfter(gapsMs, writeMs);
       for (const [before, atMs] of claimedMs.entries()) {
         const at = writes.findIndex(({ index }) => index > before);

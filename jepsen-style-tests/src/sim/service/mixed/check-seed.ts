@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Violation } from '../../world/violation.ts';
 import { programs } from './generator.ts';
 import type { Program } from './program.ts';
@@ -18,7 +18,7 @@ export interface SeedSettings extends Pick<RunSettings, 'level'> {
  */
 export async function checkSeed(seed: number, { level, limitMs }: SeedSettings): Promise<string | undefined> {
   let broken: string | undefined;
-  const property = fc.asyncProperty(programs(seed), async (program) => {
+  const property = fc.property(programs(seed), async (program) => {
     try {
       await runProgram(program, { level });
     } catch (error) {
@@ -29,12 +29,15 @@ export async function checkSeed(seed: number, { level, limitMs }: SeedSettings):
       if (promise === broken) throw error;
     }
   });
-  const { counterexample, errorInstance, numRuns } = await fc.check(property, {
+  const details = Promise.withResolvers<fc.RunDetails<[Program]>>();
+  await fc.assert(property, {
     seed,
     numRuns: PROGRAMS_PER_SEED,
-    unbiased: true,
-    interruptAfterTimeLimit: limitMs,
+    // The default plugin would throw a report of its own.
+    noDefaultPlugins: true,
+    plugins: [fc.unbiased(), fc.interruptAfterTimeLimit(limitMs), () => ({ onAllRunsComplete: details.resolve })],
   });
+  const { counterexample, errorInstance, numRuns } = await details.promise;
   if (counterexample !== null) return await report(seed, level, counterexample[0], errorInstance);
   if (numRuns === PROGRAMS_PER_SEED) return undefined;
   return [

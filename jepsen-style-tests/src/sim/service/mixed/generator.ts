@@ -3,7 +3,7 @@
  * and its programs use only those (swarm testing). If every program used everything, most would end in an early timeout
  * or close, and a given combination of four features would be very rare.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Random } from '../../../random.ts';
 import { CALLS, type Call } from './calls.ts';
 import { CLOSE, CONNECT, type Table } from './options.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FIRST_LEVEL } from 'lockd/service';
 import type { Belief } from '../belief.ts';
 import { type CALLS, runSteps } from './calls.ts';
@@ -65,7 +65,11 @@ export class LaneStage implements Stage, Witness {
     const { name, client, random } = this.#lane.around;
     if (this.#steps.length === 0) {
       const seed = random.between(0, 2 ** 30);
-      this.#steps = fc.sample(steps(seed, JUDGED), { seed, numRuns: STEPS_PER_SEED, unbiased: true });
+      this.#steps = await fc.sample<Step>(steps(seed, JUDGED), {
+        seed,
+        numRuns: STEPS_PER_SEED,
+        plugins: [fc.unbiased()],
+      });
     }
     const actor: Actor = { name, client, options: {}, isClosing: false };
     await this.#run({ stage: this, actor, grants: [], jobs: [], run: this.#run }, this.#steps.splice(0, 1));

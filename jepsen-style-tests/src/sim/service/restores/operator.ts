@@ -281,7 +281,7 @@ export class Operator {
     if (opened?.ok !== true) return false;
     const header = opened as unknown as BackupHeader & { readonly id: number };
     const chunks: Uint8Array[] = [];
-    for (let offset = 0; offset < header.byteLength; ) {
+    for (let offset = 0; offset < header.byteLength;) {
       const answer = await ask('backup-read', { id: header.id, offset });
       if (answer?.ok !== true) return false;
       const chunk = Buffer.from(String(answer['content']), 'base64');

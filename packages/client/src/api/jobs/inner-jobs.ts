@@ -24,7 +24,7 @@ export class TransactionScope {
   /** Runs the transaction's function. */
   async run<Value>(work: () => Value | PromiseLike<Value>): Promise<Value> {
     const hooks = nodeModule<AsyncHooks>('node:async_hooks');
-    // Without a client that tracks its locks, no job could be found, and the storage would only slow promises down.
+    // Without a client that tracks its locks, no job could be found.
     if (hooks === undefined || trackedLocks() === undefined) return await work();
     storage ??= new hooks.AsyncLocalStorage();
     const outer = storage.getStore()?.filter((scope) => running.has(scope)) ?? [];
@@ -34,7 +34,6 @@ export class TransactionScope {
       return await storage.run([...outer, this], async () => await work());
     } finally {
       running.delete(this);
-      if (running.size === 0 && storage.enabled === true) storage.disable();
     }
   }
 

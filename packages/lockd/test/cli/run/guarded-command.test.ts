@@ -17,7 +17,7 @@ process.kill = (target, signal) => (target === process.pid && signal === 'SIGSTO
 
 let directory = '';
 let said = '';
-let ownListeners: readonly (readonly NodeJS.SignalsListener[])[] = [];
+let ownListeners: readonly (readonly unknown[])[] = [];
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'lockd-guarded-'));
   said = '';

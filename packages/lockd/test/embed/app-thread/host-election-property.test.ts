@@ -1,6 +1,6 @@
 import { ManualClock } from '@lockd/raft/testing';
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { HostElection } from '../../../src/embed/app-thread/host-election.ts';
 import type { StartMarker } from '../../../src/embed/app-thread/start-marker.ts';
@@ -128,7 +128,7 @@ test.each([
 ])('containers that are killed and stalled elect one host, with %s', async (_, isLocal, maxStallMs) => {
   const startTimes = fc.array(startTime, { minLength: 2, maxLength: 5 });
   await fc.assert(
-    fc.asyncProperty(startTimes, faults(maxStallMs), async (times, steps) => {
+    fc.property(startTimes, faults(maxStallMs), async (times, steps) => {
       const volume = new Volume(isLocal);
       const containers = times.map((startMs) => new Container(volume, startMs));
       for (const { afterMs, type, target, stallMs, startMs } of steps) {

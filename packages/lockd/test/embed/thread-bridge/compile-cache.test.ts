@@ -10,8 +10,6 @@ import { temporaryDirectory } from '../helpers.ts';
 
 const uid = process.geteuid?.() ?? -1;
 const NAME = `lockd-compile-cache-${uid}`;
-const otherNode = process.env['LOCKD_OTHER_NODE'];
-const hasCache = otherNode !== undefined || !process.version.startsWith('v20.');
 
 function makeDirectory(path: string, mode: number): string {
   mkdirSync(path);
@@ -55,7 +53,7 @@ describe.skipIf(!canRun)('the compile cache', () => {
     expect(entries()).toEqual([]);
   });
 
-  test("is filled before the first lock, from Node.js 22, and is not the application's", async () => {
+  test("is filled before the first lock, and is not the application's", async () => {
     const TMPDIR = temporaryDirectory();
     const options = { peers: 'this-machine', dataDir: temporaryDirectory(), port: await neighbouringPorts(1) };
     const program = `const locks = await (await import(${JSON.stringify(PACKAGE)})).embed(${JSON.stringify(options)});
@@ -67,8 +65,8 @@ describe.skipIf(!canRun)('the compile cache', () => {
       console.log(sizes.some((size) => size > 200_000), (await import('node:module')).getCompileCacheDir?.());
       await locks.close({ force: true });`;
     const args = ['--no-warnings', '--input-type=module', '-e', program];
-    expect(
-      execFileSync(otherNode ?? process.execPath, args, { env: { TMPDIR, NODE_COMPILE_CACHE: '' } }).toString(),
-    ).toBe(`${hasCache} undefined\n`);
+    expect(execFileSync(process.execPath, args, { env: { TMPDIR, NODE_COMPILE_CACHE: '' } }).toString()).toBe(
+      'true undefined\n',
+    );
   });
 });

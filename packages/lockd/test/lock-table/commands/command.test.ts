@@ -1,5 +1,5 @@
 import { canonicalName } from '@lockd/client/protocol';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { decodeCommand, encodeCommand } from '../../../src/lock-table/commands/command.ts';
 import { type Command, OP } from '../../../src/lock-table/commands/definitions.ts';
@@ -56,8 +56,8 @@ const command: fc.Arbitrary<Command> = fc.oneof(
 ) as fc.Arbitrary<Command>;
 
 describe('the encoding of commands', () => {
-  test('decoding an encoded log command returns the original command', () => {
-    fc.assert(
+  test('decoding an encoded log command returns the original command', async () => {
+    await fc.assert(
       fc.property(command, (given) => {
         expect(decodeCommand(encodeCommand(given))).toEqual(given);
       }),
@@ -65,7 +65,7 @@ describe('the encoding of commands', () => {
     );
   });
 
-  test('the lock table never throws when it applies a log entry of arbitrary bytes', () => {
+  test('the lock table never throws when it applies a log entry of arbitrary bytes', async () => {
     const table = new LockTable();
     let index = 0;
     const bytes = fc.oneof(
@@ -77,7 +77,7 @@ describe('the encoding of commands', () => {
         return encoded;
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, (given) => {
         table.applyEntry(given, ++index, 1, SILENT_SINK);
       }),
@@ -223,7 +223,7 @@ describe('requests from the wire', () => {
     expect(problem(message)).toContain(expected);
   });
 
-  test('a client request with arbitrary fields yields either an error or a command that round-trips through the log', () => {
+  test('a client request with arbitrary fields yields either an error or a command that round-trips through the log', async () => {
     const name = fc.constantFrom(
       'acquire',
       'acquire-all',
@@ -237,7 +237,7 @@ describe('requests from the wire', () => {
       'confirm',
       'unreserve',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(name, fc.array(fc.oneof(fc.nat(20), text, fc.anything()), { maxLength: 8 }), (first, rest) => {
         const result = toCommand([first, ...rest], 1, 2);
         if (!isProblem(result)) expect(decodeCommand(encodeCommand(result))).toEqual(result);

@@ -1,5 +1,5 @@
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Packr, Unpackr } from 'msgpackr';
 import { describe, expect, test } from 'vitest';
 import { decodeFlat, FLAT_BYTES_MAX, writeFlat } from '../../../src/lock-table/commands/flat-tuple.ts';
@@ -36,8 +36,8 @@ function unpack(bytes: Uint8Array): unknown {
 }
 
 describe('tuples of integers, ASCII strings and lists of one such string', () => {
-  test('the fast log codec encodes arrays of integers and ASCII strings to the same bytes as msgpackr', () => {
-    fc.assert(
+  test('the fast log codec encodes arrays of integers and ASCII strings to the same bytes as msgpackr', async () => {
+    await fc.assert(
       fc.property(flatTuple, (tuple) => {
         const encoded = encodeFlat(tuple);
         expect(encoded).toEqual(Uint8Array.from([1, ...packr.pack(tuple)]));
@@ -47,8 +47,8 @@ describe('tuples of integers, ASCII strings and lists of one such string', () =>
     );
   });
 
-  test('the fast log codec leaves arrays with negative numbers, fractions, non-ASCII strings or other values to msgpackr', () => {
-    fc.assert(
+  test('the fast log codec leaves arrays with negative numbers, fractions, non-ASCII strings or other values to msgpackr', async () => {
+    await fc.assert(
       fc.property(anyTuple, (tuple) => {
         const encoded = encodeFlat(tuple);
         if (encoded !== undefined) expect(encoded).toEqual(Uint8Array.from([1, ...packr.pack(tuple)]));
@@ -74,7 +74,7 @@ describe('tuples of integers, ASCII strings and lists of one such string', () =>
     }
   });
 
-  test('the fast log codec either decodes arbitrary bytes as msgpackr does, or leaves them to msgpackr', () => {
+  test('the fast log codec either decodes arbitrary bytes as msgpackr does, or leaves them to msgpackr', async () => {
     const tuples = fc.oneof(flatTuple, anyTuple).map((tuple) => Uint8Array.from(packr.pack(tuple)));
     const damaged = fc.tuple(tuples, fc.nat(), fc.nat(255)).map(([bytes, place, byte]) => {
       const changed = Uint8Array.from(bytes);
@@ -82,7 +82,7 @@ describe('tuples of integers, ASCII strings and lists of one such string', () =>
       return changed;
     });
     const cut = fc.tuple(tuples, fc.nat()).map(([bytes, length]) => bytes.slice(0, length % (bytes.length + 1)));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(tuples, damaged, cut, fc.uint8Array({ maxLength: 40 })), fc.nat(3), (bytes, before) => {
         // Adjacent bytes in the buffer must not affect the result.
         const run = new Uint8Array(before + bytes.length + 3).fill(0x2a);

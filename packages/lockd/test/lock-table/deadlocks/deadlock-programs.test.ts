@@ -1,5 +1,5 @@
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { OP } from '../../../src/lock-table/commands/definitions.ts';
 import { type Client, TableFixture } from '../table-fixture.ts';
@@ -161,15 +161,15 @@ function runAll(
 }
 
 describe.each([2, 3])('at level %i, programs that hold one lock while they wait for the next', (level) => {
-  test('random programs that hold locks while waiting for more always terminate, and are refused only in a deadlock', () => {
-    fc.assert(
+  test('random programs that hold locks while waiting for more always terminate, and are refused only in a deadlock', async () => {
+    await fc.assert(
       fc.property(programs, schedule, (given, order) => void runAll(level, given, order, false)),
       { numRuns, examples: [LAST_PERMITS] },
     );
   });
 
-  test('random programs that all acquire their locks in the same order never get a deadlock error', () => {
-    fc.assert(
+  test('random programs that all acquire their locks in the same order never get a deadlock error', async () => {
+    await fc.assert(
       fc.property(programs, schedule, (given, order) => {
         expect(runAll(level, given, order, true)).toBe(0);
       }),

@@ -1,5 +1,5 @@
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { encodeCommand } from '../../../src/lock-table/commands/command.ts';
 import { type Command, MODE, OP, type Options } from '../../../src/lock-table/commands/definitions.ts';
@@ -111,8 +111,8 @@ describe('snapshots', () => {
     ['the default limits', TABLE_LIMITS, 3],
     ['very small limits', SMALL, 3],
   ] as const) {
-    test(`restoring a snapshot and replaying the rest equals replaying the whole log, for a lock table with ${what} at cluster feature level ${level}`, () => {
-      fc.assert(
+    test(`restoring a snapshot and replaying the rest equals replaying the whole log, for a lock table with ${what} at cluster feature level ${level}`, async () => {
+      await fc.assert(
         fc.property(
           level < 3 ? script(120) : fc.oneof(script(120), keyedScript(120)),
           fc.nat(1000),
@@ -149,8 +149,8 @@ describe('snapshots', () => {
     });
   }
 
-  test('a restored table has every field of the original and reports the same events, whatever changed while its snapshot was written (guarantees 1, 6 and 7)', () => {
-    fc.assert(
+  test('a restored table has every field of the original and reports the same events, whatever changed while its snapshot was written (guarantees 1, 6 and 7)', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(script(80), keyedScript(80), story),
         fc.constantFrom(LATEST_LEVEL, ...LEVELS),

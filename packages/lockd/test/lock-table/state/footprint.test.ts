@@ -1,5 +1,5 @@
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeCommand } from '../../../src/lock-table/commands/command.ts';
 import { type Command, OP } from '../../../src/lock-table/commands/definitions.ts';
@@ -14,8 +14,8 @@ const LEVELS = Array.from({ length: LATEST_LEVEL }, (_, below) => below + 1);
 
 test.each(LEVELS)(
   'at cluster feature level %i, the lock table’s running memory estimate equals that of a restored snapshot after each log entry',
-  (level) => {
-    fc.assert(
+  async (level) => {
+    await fc.assert(
       fc.property(fc.oneof(script(60), keyedScript(60), story), fc.constantFrom(2, 1000), (steps, maxWorkPerEntry) => {
         const limits = { ...TABLE_LIMITS, maxWorkPerEntry };
         const books = new LeaderBooks(tableAt(level, limits));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { chunksOf, restored, TableFixture } from '../table-fixture.ts';
 
@@ -8,8 +8,8 @@ const step = fc.record({
   number: fc.nat(300),
 });
 
-test('a long wait queue reports the positions of its waiters, and grants the lock to the first connected waiter', () => {
-  fc.assert(
+test('a long wait queue reports the positions of its waiters, and grants the lock to the first connected waiter', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 25 }), (steps) => {
       const fixture = new TableFixture();
       fixture.checkedCount = 0;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { encodeCommand } from '../../../src/lock-table/commands/command.ts';
 import { MODE, OP } from '../../../src/lock-table/commands/definitions.ts';
@@ -22,8 +22,8 @@ const operation = fc.record({
 const pageHandles = fc.constantFrom(4, undefined);
 
 describe('the requests of a session', () => {
-  test('a session’s request map matches a plain Map and lists requests in ascending order, with any number of pages', () => {
-    fc.assert(
+  test('a session’s request map matches a plain Map and lists requests in ascending order, with any number of pages', async () => {
+    await fc.assert(
       fc.property(pageHandles, fc.array(operation, { maxLength: 120 }), (handles, operations) => {
         const requests = new RequestMap({ bytes: 0, answerBytes: 0, reservedRecords: 0 }, handles);
         const expected = new Map<number, LockRequest>();
@@ -47,8 +47,8 @@ describe('the requests of a session', () => {
     );
   });
 
-  test('iterating over a session’s requests visits all that are present throughout, despite concurrent additions and deletions', () => {
-    fc.assert(
+  test('iterating over a session’s requests visits all that are present throughout, despite concurrent additions and deletions', async () => {
+    await fc.assert(
       fc.property(pageHandles, fc.nat(30), fc.array(operation, { maxLength: 60 }), (handles, count, operations) => {
         const requests = new RequestMap({ bytes: 0, answerBytes: 0, reservedRecords: 0 }, handles);
         for (let handle = 1; handle <= count; handle++) requests.add(request(handle * 2));

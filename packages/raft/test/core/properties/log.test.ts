@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ENTRY_KIND, type EntryRun, runOf } from '../../../src/core/entry-run.ts';
 import { type LogIndex, logIndex, type Term, term } from '../../../src/core/ids.ts';
@@ -91,8 +91,8 @@ function change(log: RaftLog, naive: NaiveLog, wanted: Step): void {
 describe('the in-memory log', () => {
   test('the Raft log matches an array model under any sequence of appends, truncations, compactions and resets', {
     tags: 'thorough',
-  }, () => {
-    fc.assert(
+  }, async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.nat(40), (steps, maxBytes) => {
         const log = new RaftLog({ index: logIndex(0), term: term(0) }, []);
         const naive = new NaiveLog();
@@ -128,13 +128,13 @@ describe('the in-memory log', () => {
     expect(log.runsBetween(logIndex(1), log.lastIndex).length).toBeLessThan(300);
   });
 
-  test('RaftLog.findConflict() returns the same index as an entry-by-entry comparison of the two logs', () => {
+  test('RaftLog.findConflict() returns the same index as an entry-by-entry comparison of the two logs', async () => {
     const terms = fc
       .array(fc.integer({ min: 1, max: 4 }), { maxLength: 12 })
       .map((list) => list.toSorted((left, right) => left - right));
     const stored = (list: readonly number[]): StoredEntry[] =>
       list.map((value) => ({ term: term(value), bytes: Uint8Array.of(1) }));
-    fc.assert(
+    await fc.assert(
       fc.property(terms, terms, fc.nat(12), (own, sent, skip) => {
         const log = new RaftLog({ index: logIndex(0), term: term(0) }, runsOf(1, stored(own)));
         const from = Math.min(skip, own.length, sent.length);

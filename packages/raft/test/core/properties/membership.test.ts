@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Configuration, ConfigurationChange } from '../../../src/core/configuration.ts';
 import { decodeConfiguration, encodeConfiguration } from '../../../src/core/configuration-codec.ts';
@@ -67,8 +67,8 @@ function check(configuration: Configuration): void {
 }
 
 describe('a change of configuration', () => {
-  test('a joint consensus change and the same membership changes made one by one give the same configuration', () => {
-    fc.assert(
+  test('a joint consensus change and the same membership changes made one by one give the same configuration', async () => {
+    await fc.assert(
       fc.property(start, changes, (from, list) => {
         const joint = throughJoint(from, list);
         const simple = oneByOne(from, list);
@@ -78,8 +78,8 @@ describe('a change of configuration', () => {
     );
   });
 
-  test('the quorums of consecutive configurations always intersect', () => {
-    fc.assert(
+  test('the quorums of consecutive configurations always intersect', async () => {
+    await fc.assert(
       fc.property(start, changes, (from, list) => {
         const next = resultOf(changeConfiguration(from, list));
         if (next === undefined) return;
@@ -95,14 +95,14 @@ describe('a change of configuration', () => {
 
   test('a Raft configuration survives encoding and decoding, and malformed bytes are rejected', {
     tags: 'thorough',
-  }, () => {
+  }, async () => {
     const ids = fc
       .uniqueArray(
         fc.string({ minLength: 1, maxLength: 255, unit: 'binary' }).filter((id) => id.length <= 255),
         { maxLength: 4 },
       )
       .map((list) => list.toSorted().map(nodeId));
-    fc.assert(
+    await fc.assert(
       fc.property(
         ids,
         ids,
@@ -119,7 +119,7 @@ describe('a change of configuration', () => {
         },
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const decoded = decodeConfiguration(bytes);
         if (decoded !== undefined) expect(encodeConfiguration(decoded)).toEqual(bytes);

@@ -2,7 +2,7 @@
  * A peer may run another version or be corrupt, so no message may crash the node. `FC_RUNS` sets the number of runs.
  */
 import { sampleSize } from '@lockd/testkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import type { Configuration } from '../../../src/core/configuration.ts';
 import { configurationEntry, decodeConfiguration, encodeConfiguration } from '../../../src/core/configuration-codec.ts';
@@ -75,11 +75,11 @@ const message = fc.oneof(
 ) as unknown as fc.Arbitrary<Message>;
 
 describe('odd input', () => {
-  test('no peer message makes the Raft core throw, in any role', () => {
+  test('no peer message makes the Raft core throw, in any role', async () => {
     const role = fc.constantFrom('follower', 'candidate', 'leader');
     const logTerms = fc.constantFrom([], [1], [1, 1, 2], [2, 2, 3, 3]);
     const step = fc.oneof({ weight: 8, arbitrary: message }, fc.constant('time' as const));
-    fc.assert(
+    await fc.assert(
       fc.property(role, logTerms, fc.array(step, { maxLength: 12 }), (first, terms, steps) => {
         const subject = new Subject(NAMES, terms);
         if (first === 'candidate') subject.becomeCandidate();
@@ -94,8 +94,8 @@ describe('odd input', () => {
     );
   });
 
-  test('a corrupted Raft configuration is rejected, or decodes to a value that encodes to the same bytes', () => {
-    fc.assert(
+  test('a corrupted Raft configuration is rejected, or decodes to a value that encodes to the same bytes', async () => {
+    await fc.assert(
       fc.property(configuration, fc.nat(), fc.nat(255), (given, place, byte) => {
         const bytes = encodeConfiguration(given);
         expect(decodeConfiguration(bytes)).toEqual(given);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Configuration } from '../../../src/core/configuration.ts';
 import { type NodeId, nodeId } from '../../../src/core/ids.ts';
@@ -24,9 +24,9 @@ function quorumsOf({ voters: incoming, outgoing }: Configuration): NodeId[][] {
 }
 
 describe('quorum arithmetic', () => {
-  test('quorumIndex returns the largest index that some quorum has reached', () => {
+  test('quorumIndex returns the largest index that some quorum has reached', async () => {
     const indexes = fc.array(fc.nat(20), { minLength: 7, maxLength: 7 });
-    fc.assert(
+    await fc.assert(
       fc.property(configurations, indexes, (configuration, reached) => {
         const indexOf = (node: NodeId): number => reached[NAMES.indexOf(node)]!;
         const best = Math.max(...quorumsOf(configuration).map((set) => Math.min(...set.map(indexOf))));
@@ -35,9 +35,9 @@ describe('quorum arithmetic', () => {
     );
   });
 
-  test('an election is won once a quorum has granted its votes, and lost once no quorum is possible', () => {
+  test('an election is won once a quorum has granted its votes, and lost once no quorum is possible', async () => {
     const votes = fc.array(fc.constantFrom(true, false, undefined), { minLength: 7, maxLength: 7 });
-    fc.assert(
+    await fc.assert(
       fc.property(configurations, votes, (configuration, cast) => {
         const voteOf = (node: NodeId): boolean | undefined => cast[NAMES.indexOf(node)];
         const quorums = quorumsOf(configuration);

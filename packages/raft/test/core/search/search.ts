@@ -104,7 +104,7 @@ class Search {
   /** Delivers every message that only causes responses. Such a step prevents no other, so its time does not matter. */
   #withResponses(start: ClusterState): ClusterState {
     let state = start;
-    for (let before = 0n; before !== state.network; ) {
+    for (let before = 0n; before !== state.network;) {
       before = state.network;
       state.members.forEach((member, position) => {
         for (const packet of this.#graph.inboxOf(position)) {
