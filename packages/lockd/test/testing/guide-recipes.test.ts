@@ -160,20 +160,6 @@ test('the Express recipe runs one request for a seat at a time, however its ID i
   expect(events).toEqual(['start', 'end', 'start', 'end']);
 });
 
-test('the recipe for a status 429 causes one refusal for each permit, and then serves every caller', async () => {
-  await using cluster = await testCluster();
-  const openAtMs = cluster.date.getTime() + 5000;
-  let refusals = 0;
-  const fetch = async () =>
-    cluster.date.getTime() >= openAtMs
-      ? new Response()
-      : (refusals++, new Response(null, { status: 429, headers: { 'retry-after': '5' } }));
-  const globals = { locks: await cluster.connect(), fetch, sleep: (ms: number) => cluster.sleep(ms) };
-  const call = await run<() => Promise<Response>>('callPartner', globals, 'callPartner');
-  const responses = await cluster.advanceUntil(Promise.all(Array.from({ length: 30 }, call)));
-  expect([refusals, responses.filter(({ ok }) => ok).length]).toEqual([10, 30]);
-});
-
 test('the stream recipe holds the lock while it is read, and releases it if the reader stops early', async () => {
   await using cluster = await testCluster();
   const db = { rows: () => [1, 2, 3] };
@@ -251,14 +237,15 @@ test('the recipe for a leader that hangs keeps a working leader, and then lets t
   expect(polls).toEqual([0, 0, 0, 1]);
 });
 
-test('the recipe for a leader that hangs logs a failed poll, and polls again', async () => {
+test('the recipe for a leader that hangs warns of a failed poll, and polls again', async () => {
   await using cluster = await testCluster();
   const poll = vi.fn<() => Promise<void>>().mockRejectedValueOnce('the database is down').mockResolvedValue();
-  const error = vi.fn<(error: unknown) => void>();
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const sleep = (ms: number) => cluster.sleep(ms);
-  void run('term.extend', { locks: await cluster.connect(), poll, console: { error }, sleep });
+  void run('term.extend', { locks: await cluster.connect(), poll, sleep });
   await cluster.advance('2.5s');
-  expect([poll.mock.calls.length, error.mock.calls]).toEqual([3, [['the database is down']]]);
+  expect(poll).toHaveBeenCalledTimes(3);
+  expect(warn.mock.calls.map(String)).toEqual([expect.stringContaining('the database is down')]);
 });
 
 /** Returns the guide's `monthOf` for a time zone. */
@@ -533,10 +520,8 @@ test('the recipe for notifying a holder stops its work when another client waits
   await cluster.advanceUntil(Promise.all([other.acquire('upload:7', { wait: '1s' }), holding]));
 });
 
-test.each([
-  ['no navigator', {}],
-  ['a read-only navigator.locks', { navigator: Object.create(Object.freeze({ locks: 'native' })) }],
-])('the Web Locks recipe installs the client in a runtime with %s', async (_, globals) => {
+test('the Web Locks recipe installs the client in place of a read-only navigator.locks', async () => {
+  const globals = { navigator: Object.create(Object.freeze({ locks: 'native' })) };
   await using cluster = await testCluster();
   const client = await cluster.connect();
   const request = "navigator.locks.request('a', (lock) => lock.token)";

@@ -196,6 +196,23 @@ export const ROWS: Readonly<Record<string, Row>> = {
     defaults: { wait: '30s', mode: 'exclusive' },
     call: ({ client, name }, options) => client.keyed.acquire(name, { lease: '1h', ...options }),
   },
+  'keyed.acquireAll': {
+    ...WAIT,
+    hasTimeout: false,
+    level: 3,
+    awaitsRelease: true,
+    defaults: { wait: '30s' },
+    call: ({ client, name }, options) => client.keyed.acquireAll([name], { lease: '1h', ...options }),
+  },
+  'keyed.withLock': {
+    ...WAIT,
+    hasTimeout: false,
+    level: 3,
+    defaults: { wait: '30s' },
+    prepare: KEYED.prepare,
+    call: ({ client, name }, options) =>
+      client.keyed.withLock({ name: `${name}/held`, key: KEY + name }, options, body),
+  },
   'keyed.extend': {
     ...KEYED,
     call: ({ client, name }, options) => client.keyed.extend(`${name}/held`, KEY + name, '1h', options),
@@ -203,6 +220,14 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'keyed.release': {
     ...KEYED,
     call: ({ client, name }, options) => client.keyed.release(`${name}/held`, KEY + name, options),
+  },
+
+  'limiter.run': {
+    ...ENDLESS,
+    level: 3,
+    defaults: { wait: Number.POSITIVE_INFINITY, group: '' },
+    call: ({ client, name }, options) =>
+      client.limiter(name, { concurrency: 2, rate: 9, per: '1s' }).run(options, body),
   },
 
   'locks.request': {
@@ -233,6 +258,7 @@ export const WITHOUT_ROW: Readonly<Record<string, readonly string[]>> = {
     'client.semaphore',
     'client.latch',
     'client.election',
+    'client.limiter',
     'client.on',
     'client.unref',
     'lock.assertHeld',

@@ -105,6 +105,7 @@ test('every public SDK method is covered by the shared tests of timeouts, aborts
     semaphore: client.semaphore('a', { limit: 1 }),
     latch: client.latch('a', { count: 1 }),
     election: client.election('a'),
+    limiter: client.limiter('a', { concurrency: 1 }),
     watch: client.watch('a'),
     redis: portOf(client),
     // Also include `keyed`, `locks`, and any sub-API that is added later.
@@ -134,7 +135,13 @@ describe.each(OUTAGES)('while %s', (_outage, begin) => {
     await scene.cluster.advance('10s');
     // These report the outage instead of a wait timeout: one cannot know whether it was queued, and the rest read
     // first.
-    const unqueued = ['keyed.acquire', 'client.forgetSchedule', 'client.pauseSchedule', 'client.resumeSchedule'];
+    const unqueued = [
+      'keyed.acquire',
+      'keyed.acquireAll',
+      'client.forgetSchedule',
+      'client.pauseSchedule',
+      'client.resumeSchedule',
+    ];
     for (const title of unqueued) expect(results[title]).toEqual({ state: 'LOCKD_NO_QUORUM', ms: 31_000 });
     expectStates(
       calls.filter(({ title }) => !unqueued.includes(title)),

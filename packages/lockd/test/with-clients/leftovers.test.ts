@@ -56,15 +56,16 @@ describe.each<[string, string, (client: LockClient, work: Work) => Promise<unkno
   });
 });
 
-test('after a throw, the signal has aborted before the next holder starts, and so has one that is derived then', async () => {
+test('after a throw, the signal has aborted before the next holder starts, and so has one that is derived from lock.signal then', async () => {
   await using cluster = await testCluster();
   const client = await cluster.connect({ awaitRelease: false });
   let signal = new AbortController().signal;
+  let former = { signal };
   const failed = client.withLock('a', (lock) => {
-    ({ signal } = lock);
+    ({ signal } = former = lock);
     throw BAD_ROW;
   });
-  const next = client.withLock('a', () => AbortSignal.any([signal]).reason);
+  const next = client.withLock('a', () => AbortSignal.any([former.signal]).reason);
   await expect(failed).rejects.toBe(BAD_ROW);
   expect([signal.aborted, await next]).toEqual([true, signal.reason]);
   await expect(sleep(1, undefined, { signal })).rejects.toMatchObject({ name: 'AbortError', cause: signal.reason });

@@ -30,13 +30,9 @@ export async function checkSeed(seed: number, { level, limitMs }: SeedSettings):
     }
   });
   const details = Promise.withResolvers<fc.RunDetails<[Program]>>();
-  await fc.assert(property, {
-    seed,
-    numRuns: PROGRAMS_PER_SEED,
-    // The default plugin would throw a report of its own.
-    noDefaultPlugins: true,
-    plugins: [fc.unbiased(), fc.interruptAfterTimeLimit(limitMs), () => ({ onAllRunsComplete: details.resolve })],
-  });
+  const plugins = [fc.unbiased(), fc.interruptAfterTimeLimit(limitMs), () => ({ onAllRunsComplete: details.resolve })];
+  // The details have each failure that `assert` rejects with.
+  await fc.assert(property, { seed, numRuns: PROGRAMS_PER_SEED, plugins }).catch(details.reject);
   const { counterexample, errorInstance, numRuns } = await details.promise;
   if (counterexample !== null) return await report(seed, level, counterexample[0], errorInstance);
   if (numRuns === PROGRAMS_PER_SEED) return undefined;

@@ -67,10 +67,15 @@ async function machine() {
     port,
     /** Opens the port, as another process would. `askNode` gives its answers. */
     listen: async (response?: string) => {
-      const server = createServer((socket) => (response ? socket.resume().end(response) : socket.destroy())).listen(
-        port,
-        '127.0.0.1',
-      );
+      // A client that has read enough resets the connection.
+      const server = createServer((socket) =>
+        response
+          ? socket
+              .on('error', () => {})
+              .resume()
+              .end(response)
+          : socket.destroy(),
+      ).listen(port, '127.0.0.1');
       onTestFinished(() => void server.close());
       await once(server, 'listening');
     },
