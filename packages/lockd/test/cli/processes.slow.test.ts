@@ -138,7 +138,7 @@ describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
   test('lockd reports the required Node.js version when it runs on an older one', async () => {
     const older = `Object.defineProperty(process,'versions',{value:{node:'20.18.3'}})`;
     const node = new LockdProcess(['--version'], { NODE_OPTIONS: `--import=data:text/javascript,${older}` });
-    expect([await node.ended(), node.stderr]).toEqual([64, expect.stringMatching(/20\.19, 22\.12 or later is needed/)]);
+    expect([await node.ended(), node.stderr]).toEqual([64, expect.stringMatching(/26 or later is needed/)]);
   });
 
   test.skipIf(!existsSync('/dev/full'))(

@@ -101,6 +101,15 @@ describe('keyed.withLock', () => {
     expect([await cluster.advanceUntil(second), charges.length]).toEqual(['LOCKD_NOT_HELD', 1]);
   });
 
+  test('refuses a release or an extend of the lock, which would not reach the hold', async () => {
+    const { a } = await openShop();
+    await a.keyed.withLock(await reserve(a), async (lock) => {
+      await expect(lock.release()).rejects.toThrow('return to release the hold');
+      await expect(lock.extend('1m')).rejects.toThrow('`keyed.extend`');
+      expect(lock.held).toBe(true);
+    });
+  });
+
   test('is drained by close()', async () => {
     const { cluster, a, b, checkout } = await openShop();
     const hold = await reserve(a);
