@@ -13,6 +13,8 @@ const DRIVER = 'jepsen-style-tests/src/compare';
 const SOURCES = ['packages', 'jepsen-style-tests/src', 'tsconfig.base.json'];
 /** These define the workload and the faults, so every version gets them from this checkout. */
 const COMMON = [DRIVER, 'packages/raft/src/testing/simulated-disk.ts'];
+/** No row generates programs, and another commit may be written for another version of the generator's library. */
+const UNUSED_LIBRARY = 'fast-check';
 
 export const CHECKOUT = 'checkout';
 
@@ -61,8 +63,10 @@ function packagesOf(tree: string): Plugin {
   return {
     name: 'packages',
     setup(bundler) {
+      bundler.onLoad({ filter: /^/, namespace: 'unused' }, () => ({ contents: 'module.exports = {}' }));
       bundler.onResolve({ filter: /^[@a-z]|^#.*-page$/ }, async ({ path, kind, importer, pluginData }) => {
         if (pluginData === 'redirected' || kind === 'entry-point' || isBuiltin(path)) return undefined;
+        if (path === UNUSED_LIBRARY) return { path, namespace: 'unused' };
         const from = (resolveDir: string) => bundler.resolve(path, { kind, resolveDir, pluginData: 'redirected' });
         const own = /^(?:@lockd\/)?(lockd|client|raft)(?:\/|$)/.exec(path)?.[1];
         if (own !== undefined) return from(join(tree, 'packages', own));
