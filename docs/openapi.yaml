@@ -40,7 +40,6 @@ paths:
         "410": { $ref: "#/components/responses/Ended" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/NotJson" }
-        "501": { $ref: "#/components/responses/LevelTooLow" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
   /v1/extend:
@@ -61,7 +60,6 @@ paths:
         "410": { $ref: "#/components/responses/Ended" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/NotJson" }
-        "501": { $ref: "#/components/responses/LevelTooLow" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
   /v1/release:
@@ -85,7 +83,6 @@ paths:
         "403": { $ref: "#/components/responses/Forbidden" }
         "413": { $ref: "#/components/responses/TooLarge" }
         "415": { $ref: "#/components/responses/NotJson" }
-        "501": { $ref: "#/components/responses/LevelTooLow" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
   /v1/lock:
@@ -144,9 +141,6 @@ components:
       content: *error
     NotJson:
       description: "`LOCKD_INVALID`: the `Content-Type` is not `application/json`."
-      content: *error
-    LevelTooLow:
-      description: "`LOCKD_UNSUPPORTED`: the cluster is below level 3. Finish its upgrade."
       content: *error
     Unavailable:
       description: There is no quorum, a limit is reached, the node is stopping, or a waiting client has half-closed its connection. Send the same request to any node.

@@ -195,9 +195,7 @@ class Acquisition {
       if (status === 200 && call !== 'release') this.#recordGrant(reply);
       if (status === 200 || status === 409 || status === 410) return;
       report({ type: 'error', code: reply.body.code ?? 'NO_RESPONSE', message: `${call}: status ${status}` });
-      // Status 501 is expected while a new cluster is below feature level 3, which lasts until all its nodes have
-      // connected.
-      if (status !== 0 && status !== 501 && status !== 503) this.#violation(`got ${status} for its ${call}`);
+      if (status !== 0 && status !== 503) this.#violation(`got ${status} for its ${call}`);
       if (time.nowNs() >= untilNs) return;
       await time.sleep(random.between(0, 100));
     }

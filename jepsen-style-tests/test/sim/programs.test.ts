@@ -1,6 +1,6 @@
 import type { Each, Tick } from '@lockd/client';
 import { HANG_MS, sampleSize } from '@lockd/testkit';
-import { LockTable, TestCluster } from 'lockd/service';
+import { LockTable, TableState, TestCluster } from 'lockd/service';
 import { describe, expect, test, vi } from 'vitest';
 import { checkSeed } from '../../src/sim/service/mixed/check-seed.ts';
 import { LossCheck } from '../../src/sim/service/mixed/loss-check.ts';
@@ -40,12 +40,18 @@ function program(lagMs: number, ...steps: readonly [atMs: number, step: Step][])
 
 const reentry = { call: 'reenter', name: 'b', workMs: 100, handOver: true };
 
-/**
- * Two re-entrancy bugs that are fixed only from cluster feature level 3 on, because existing Raft logs must replay
- * unchanged. The tests use them at level 2 to verify that the guarantee checks can fail.
- */
+/** Gives every table a rule of cluster level 2, which had these two bugs, until the end of the test. */
+function disable(rule: string): void {
+  const property = Object.getOwnPropertyDescriptor(TableState.prototype, 'level');
+  vi.spyOn(TableState.prototype, 'level', 'set').mockImplementation(function (this: TableState, level) {
+    property?.set?.call(this, level);
+    this.rules = { ...this.rules, [rule]: false };
+  });
+}
+
 describe.each([
   [
+    'upgradesSharedReentry',
     'an upgraded re-entry that outlives its outer lock',
     'never two holders',
     program(
@@ -55,6 +61,7 @@ describe.each([
     ),
   ],
   [
+    'stealReservesPerHandle',
     'a re-entry into several names, of which another one is stolen',
     'never two holders',
     program(
@@ -64,12 +71,13 @@ describe.each([
       [400, withLock('a', 500, { steal: true })],
     ),
   ],
-])('%s', (_what, promise, faulty) => {
-  test(`a program that triggers a known reentrant lock bug violates the guarantee "${promise}" at cluster feature level 2`, async () => {
-    await expect(runProgram(faulty, { level: 2 })).rejects.toMatchObject({ promise });
+])('with the rule %s, for %s', (rule, _what, promise, faulty) => {
+  test(`the checks find a violation of "${promise}" if the rule is disabled`, async () => {
+    disable(rule);
+    await expect(runProgram(faulty)).rejects.toMatchObject({ promise });
   });
 
-  test('the reentrant lock bugs of cluster feature level 2 do not occur at the latest level', async () => {
+  test('the checks pass', async () => {
     await expect(runProgram(faulty)).resolves.toBeUndefined();
   });
 });

@@ -2,7 +2,6 @@ import { setMaxListeners } from 'node:events';
 import { type LockClient, LockdError } from '@lockd/client';
 import { onWarning } from '@lockd/client/internal';
 import type { SimulatedProcess } from '@lockd/raft/testing';
-import { LATEST_LEVEL } from 'lockd/service';
 import { Random } from '../../random.ts';
 import { KINDS_OF_WORK, type WorkProgress } from '../../soak/application.ts';
 import type { Journal } from '../../soak/journal.ts';
@@ -209,7 +208,6 @@ export class Workloads {
       report() {},
       stop: stop.signal,
       counters,
-      level: () => LATEST_LEVEL,
     });
     const onFailure = (error: unknown): void => {
       // Keyed locks and latches last only as long as their log.

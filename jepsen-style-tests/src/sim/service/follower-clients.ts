@@ -78,13 +78,11 @@ export class FollowerClients extends LoneClient<FollowerContext> {
     round.disturb();
     for (let write = 0; write < WRITES_BEYOND_WINDOW; write++) await rival.withLock(nameOf('busy'), () => {});
     await time.sleep(chance.below(ttlMs));
-    // Below cluster level 2, a steal frees all names.
-    const keepsOtherNames = truth.table.level >= 2;
     await rival.acquire(stolen, { steal: true });
     await primary.release();
     await rival.acquire(kept, { wait: 3 * ttlMs });
     // A session with `onDisconnect: 'release'` may end before its client sees the connection close.
-    if (!keepsOtherNames || (both.held && !truth.table.isAlive(both.session))) return;
+    if (both.held && !truth.table.isAlive(both.session)) return;
     expectThat(!both.held, 'the names of an acquireAll that were not stolen have one holder');
     counters.add('acquireAll robbed behind a follower');
   }

@@ -153,8 +153,7 @@ export class ServiceNode extends Member {
           world.in(0, () => this.process === process && this.exit(reason));
         },
         tuning: {
-          // The lockd version with feature level 1 can only begin its log at index 1.
-          firstIndex: this.#level < 2 ? undefined : this.#context.founding.firstIndexOf(this.id),
+          firstIndex: this.#context.founding.firstIndexOf(this.id),
           minFreeBytes: 1_000,
           // Simulated time does not pass within one turn, so a time limit cannot split up a snapshot. Write one block
           // per turn instead.

@@ -163,7 +163,6 @@ class ServiceSimulation implements Run {
           latches,
           keyedClaims,
           account,
-          level: () => this.#truth.table.level,
           truth: this.#truth,
           outcomes: this.#outcomes,
           onReceived: (client) => this.#beliefs.received(client),

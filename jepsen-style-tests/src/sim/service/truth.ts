@@ -397,9 +397,9 @@ export class Truth implements TableSink {
     if (known.term !== this.#term) this.#counters.add('repeated request answered after failover');
   }
 
-  /** Returns which of a request's locks were stolen. Before cluster feature level 2, stealing one of them freed all. */
+  /** Returns which of a request's locks were stolen. */
   #stolenFrom({ names }: KnownRequest): readonly string[] {
-    return this.table.level < 2 ? names : names.filter((name) => (this.#thieves.get(name)?.size ?? 0) > 0);
+    return names.filter((name) => (this.#thieves.get(name)?.size ?? 0) > 0);
   }
 
   /**
@@ -422,11 +422,10 @@ export class Truth implements TableSink {
   }
 
   /**
-   * Checks a refusal due to `minHold` or `lockDelay`: some holder must have confirmed a grant of the lock. Before
-   * cluster feature level 2, an unconfirmed grant was enough.
+   * Checks a refusal due to `minHold` or `lockDelay`: some holder must have confirmed a grant of the lock.
    */
   #judgeReservation(session: number, seq: number, because: string | undefined): void {
-    if (this.table.level < 2 || (because !== 'minHold' && because !== 'delay')) return;
+    if (because !== 'minHold' && because !== 'delay') return;
     if (this.#answers.has(`${session} ${seq}`)) return;
     const { names = [] } = this.request(session, seq) ?? {};
     this.#counters.add('refused for a reservation');
@@ -459,13 +458,12 @@ export class Truth implements TableSink {
   #judgeTurn(request: KnownRequest): void {
     const held = request.holding.flatMap((handle) => this.request(request.session, handle) ?? []);
     for (const name of request.names) {
-      // From cluster feature level 3 on, a shared request made inside a shared lock of the same name bypasses the
-      // queue.
-      if (request.isShared && this.table.level >= 3 && held.some(({ names }) => names.includes(name))) continue;
+      // A shared request made inside a shared lock of the same name bypasses the queue.
+      if (request.isShared && held.some(({ names }) => names.includes(name))) continue;
       for (const other of this.#queues.get(name) ?? []) {
         // A caller that already holds locks may overtake a queued `acquireAll()` and the waiters behind it, because the
         // `acquireAll()` may be waiting for one of the caller's locks.
-        if (request.holding.length > 0 && other.names.length > 1 && this.table.level >= 2) break;
+        if (request.holding.length > 0 && other.names.length > 1) break;
         if (other === request || other.index >= request.index || !this.#isInTheWay(other, request)) continue;
         throw new Violation(
           'first come, first served',

@@ -1,6 +1,6 @@
 import type { NodeId } from '@lockd/raft';
 import type { Chance, World } from '@lockd/raft/testing';
-import { FIRST_LEVEL, LATEST_LEVEL } from 'lockd/service';
+import { BASE_LEVEL, LATEST_LEVEL } from 'lockd/service';
 
 interface UpgradedNode {
   readonly level: number;
@@ -17,7 +17,6 @@ export class Versions {
   readonly #chance: Chance;
   /** The simulated time from which all nodes start with the later version. */
   readonly #finishedUs: number;
-  readonly #earlierLevel: number;
   #isFinished: boolean;
   readonly #starts = new Map<NodeId, Chance>();
   /** Nodes that can no longer be rolled back, because the earlier version has refused their data format. */
@@ -28,7 +27,6 @@ export class Versions {
     this.#chance = chance;
     this.#isFinished = !isUpgrade;
     this.#finishedUs = chance.between(5, 45) * 1_000_000;
-    this.#earlierLevel = chance.split('earlier level').between(FIRST_LEVEL, LATEST_LEVEL - 1);
   }
 
   /** Starts the upgrade. At its end the operator restarts the remaining nodes with the later version, one by one. */
@@ -49,7 +47,7 @@ export class Versions {
     const chance = this.#starts.get(node) ?? this.#chance.split(node);
     this.#starts.set(node, chance);
     const isEarlier = !this.#isFinished && chance.oneIn(2) && !this.#cannotGoBack.has(node);
-    return isEarlier ? this.#earlierLevel : LATEST_LEVEL;
+    return isEarlier ? BASE_LEVEL : LATEST_LEVEL;
   }
 
   /**

@@ -144,8 +144,9 @@ export interface PastHold extends HoldInfo {
   readonly until: number;
   readonly cause: HoldCause;
   /**
-   * For `lease-expired`: set for a key of the Redis adapter that no heartbeat kept alive, such as a cooldown. A search
-   * for lost locks omits it. Never set for a lock of Redlock.
+   * For `lease-expired`: set for a keyed lock that was never extended, such as an abandoned cart, and for a key of the
+   * Redis adapter without a heartbeat, such as a cooldown. A search for lost locks omits it. Never set for a lock of
+   * Redlock.
    */
   readonly isKeyExpiry?: true;
   /** For `session-expired`: set if `onCrash: 'release'` has proved that the process had ended. */
@@ -192,6 +193,8 @@ export interface LockHistory {
    * Sorted by end time, latest first.
    */
   readonly holds: readonly PastHold[];
+  /** For a search for lost locks: how many holds with `isKeyExpiry` it has omitted, at least. */
+  readonly keyExpiryCount?: number;
   /** Whether earlier holders were omitted because of the request's limit. */
   readonly isMore: boolean;
   /**

@@ -407,14 +407,13 @@ describe('acquireAll, semaphores and once', () => {
     expect(cluster.sent('acquire').map((message) => message[7])).toEqual([{ permits: 3 }, { permits: 4 }]);
   });
 
-  test('once() records the job as done before it releases the lock, and skips a second call with the same key', async () => {
+  test('once() records the job and releases the lock in one operation, and skips a second call with the same key', async () => {
     const { world, cluster, client } = await connected();
     const first = client.once('nightly', { key: 'monday', keep: '1h' }, () => 'ran');
     await world.settle();
     expect(await first).toEqual({ ran: true, value: 'ran' });
-    const kinds = cluster.frames.flatMap((frame) => frame.messages.map((message) => message[0]));
-    expect(kinds.indexOf('complete')).toBeLessThan(kinds.indexOf('release'));
-    expect(cluster.sent('complete')[0]?.slice(4)).toEqual([1, 'monday', 3_600_000]);
+    expect([cluster.sent('release'), cluster.holder('nightly')]).toEqual([[], undefined]);
+    expect(cluster.sent('complete')[0]?.slice(4)).toEqual([1, 'monday', 3_600_000, true]);
     const second = client.once('nightly', { key: 'monday' }, () => 'again');
     await world.settle();
     expect(await second).toEqual({ ran: false });

@@ -29,7 +29,7 @@ test('a waiting cronJob() runs the job if the instance that held its lock dies w
   died();
   await world.settle();
   expect(job.value).toEqual({ ran: true, value: 'ran' });
-  expect(cluster.sent('complete')[0]?.slice(5)).toEqual(['2026-12', 366 * DAY_MS]);
+  expect(cluster.sent('complete')[0]?.slice(5)).toEqual(['2026-12', 366 * DAY_MS, true]);
 });
 
 test.each([

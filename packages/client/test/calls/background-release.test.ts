@@ -35,8 +35,7 @@ describe('awaitRelease: false', () => {
   });
 
   test.each<[string, (client: LockClient) => Promise<unknown>]>([
-    ['once', (client) => client.once('a', { key: 'k' }, () => 7)],
-    ['cronJob', (client) => client.cronJob('a', { key: 'k' }, () => 7)],
+    ['a job that has extended its lock', (client) => client.once('a', { key: 'k', lease: '1m' }, (lock) => lock.extend('1m'))],
     ['an election', (client) => client.election('a').run(() => 7)],
     ['a Web Lock', (client) => client.locks.request('a', () => 7)],
   ])(

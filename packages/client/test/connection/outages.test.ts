@@ -19,7 +19,7 @@ function recordOutcomes(): readonly string[] {
 }
 
 describe('a client that connects in the background', () => {
-  async function startedWhileDown(options: ConnectOptions = {}, level = 2): Promise<Scene> {
+  async function startedWhileDown(options: ConnectOptions = {}, level = 4): Promise<Scene> {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     const passOn = cluster.passOn.bind(cluster);
@@ -32,7 +32,7 @@ describe('a client that connects in the background', () => {
     return { world, cluster, client: await connecting(world, cluster, { background: true, ...options }) };
   }
 
-  /** One call of each kind. The first four need cluster level 2. */
+  /** One call of each kind. */
   const callsOf = (client: LockClient): readonly Promise<unknown>[] => [
     client.latch('l', { count: 1 }).countDown('key'),
     client.unreserve('r'),
@@ -69,20 +69,26 @@ describe('a client that connects in the background', () => {
     expect(cluster.sent('acquire')).toHaveLength(1);
   });
 
-  test.each([
-    [2, 'fulfilled'],
-    [1, 'LOCKD_UNSUPPORTED'],
-  ])(
-    'a call that needs cluster feature level 2 waits until the client connects, and then succeeds only at that level (level %s, result: %s)',
-    async (level, expected) => {
-      const { world, cluster, client } = await startedWhileDown({}, level);
-      const calls = callsOf(client).map(outcome);
-      await world.advance(1000);
-      cluster.unreachable.clear();
-      await world.advance(4000);
-      expect(codesOf(calls)).toEqual([...Array(4).fill(expected), ...Array(5).fill('fulfilled')]);
-    },
-  );
+  test('its calls wait until it has connected', async () => {
+    const { world, cluster, client } = await startedWhileDown();
+    const calls = callsOf(client).map(outcome);
+    await world.advance(1000);
+    cluster.unreachable.clear();
+    await world.advance(4000);
+    expect(codesOf(calls)).toEqual(calls.map(() => 'fulfilled'));
+  });
+
+  test('a schedule is refused by a cluster that the last release leads below level 3', async () => {
+    const { world, cluster, client } = await startedWhileDown({}, 2);
+    const errors: unknown[] = [];
+    const schedule = (name: string) => client.schedule(name, '@every 1s', { onError: (error) => errors.push(error) }, () => expect.unreachable());
+    schedule('early');
+    cluster.unreachable.clear();
+    await world.advance(5000);
+    const error = { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('needs cluster level 3') };
+    expect(errors).toMatchObject([error]);
+    expect(() => schedule('late')).toThrow(expect.objectContaining(error));
+  });
 
   test('a client with `background: true` sends no request if its endpoints belong to two clusters', async () => {
     const world = new World();

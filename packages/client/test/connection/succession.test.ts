@@ -108,26 +108,3 @@ test.each([
   },
 );
 
-test('a client sends no level 3 request to a recovered replacement cluster at feature level 2, and rejects those calls', async () => {
-  const { world, cluster, client } = await connected();
-  const states = client.watch('a');
-  const watching = outcome(states.next().then(() => states.next()));
-  await world.settle();
-  Object.assign(cluster, { level: 2 });
-  cluster.recover('second', FIRST, { family: 'fake', firstIndex: FIRST });
-  cluster.frames.length = 0;
-  await world.advance(1000);
-  const calls = outcome(
-    Promise.allSettled([
-      client.keyed.acquire('b', { lease: '1m', wait: '1m' }),
-      client.cronJob('c', { key: 'k', skipIfRunning: true }, () => {}),
-    ]),
-  );
-  await world.advance(2 * TTL_MS);
-  const unsupported = { code: 'LOCKD_UNSUPPORTED' };
-  expect([...cluster.sent('watch'), ...cluster.sent('keyed-acquire'), ...cluster.sent('acquire')]).toEqual([]);
-  expect([watching.error, calls.value]).toMatchObject([
-    unsupported,
-    [{ reason: unsupported }, { reason: unsupported }],
-  ]);
-});

@@ -123,12 +123,6 @@ export class Activity implements LockObserver {
     else this.history.interrupt();
   }
 
-  /** Call this instead of `holdEnded` if the holder has reported a loss. */
-  lossReported(request: LockRequest, reason: EndReason): void {
-    if (this.times.isLive) this.history.lossReported(request, reason);
-    else this.history.interrupt();
-  }
-
   waitEnded(request: LockRequest): void {
     if (this.times.isLive) this.hotNames.waited(request);
   }

@@ -68,6 +68,8 @@ export interface Records {
   /** The matching records, latest end first. One more than the query's limit is included if earlier records exist. */
   readonly holds: readonly PastHold[];
   readonly covered: readonly Period[];
+  /** The key expiries that a search for losses has passed over. */
+  readonly keyExpiryCount?: number;
 }
 
 const NAME_START = '{"name":';
@@ -107,9 +109,10 @@ export async function search(store: HistoryStore, query: HistoryQuery, open: Spa
   // Sorted with the latest span first.
   let spans: Span[] = open === undefined ? [] : [open];
   let removedUntil = -1;
+  let keyExpiryCount = 0;
   const isLostOnly = query.search?.isLostOnly === true;
   for await (const { bytes, isCut } of store.chunks()) {
-    holds.push(...holdsIn(bytes, query, query.limit + 1 - holds.length));
+    holds.push(...holdsIn(bytes, query, query.limit + 1 - holds.length, () => keyExpiryCount++));
     const own = spansIn(bytes);
     spans = spans.concat(own.toReversed());
     for (const removal of removalsIn(bytes))
@@ -126,7 +129,7 @@ export async function search(store: HistoryStore, query: HistoryQuery, open: Spa
       (span) => span.until > removedUntil && (!concerns(span, query) || (isLostOnly && span.hasAllLosses === true)),
     )
     .map(({ since, until }) => ({ since: Math.max(since, removedUntil + 1), until }));
-  return { holds, covered: union(complete).slice(-MAX_PERIODS) };
+  return { holds, covered: union(complete).slice(-MAX_PERIODS), ...(keyExpiryCount > 0 && { keyExpiryCount }) };
 }
 
 /**
@@ -143,7 +146,7 @@ function concerns({ except = [], exceptPrefixes = [] }: Exceptions, query: Histo
 }
 
 /** Returns the last `count` records in `bytes` that match the query, latest first. */
-function holdsIn(bytes: Buffer, query: HistoryQuery, count: number): PastHold[] {
+function holdsIn(bytes: Buffer, query: HistoryQuery, count: number, onOmittedExpiry: () => void): PastHold[] {
   const { prefixes, isLostOnly = false } = query.search ?? {};
   if (prefixes?.length === 0) return [];
   const start =
@@ -160,11 +163,15 @@ function holdsIn(bytes: Buffer, query: HistoryQuery, count: number): PastHold[] 
     const [, since, approximate, until, cause, keyExpiry] =
       HOLD_HEAD.exec(bytes.toString('latin1', headAt, headAt + HOLD_HEAD_BYTES)) ?? [];
     if (cause === undefined || Number(until) < query.since) continue;
-    if (isLostOnly && (!isLossCause(cause) || keyExpiry !== undefined)) continue;
+    if (isLostOnly && !isLossCause(cause)) continue;
     const began = { since: Number(since), ...(approximate !== undefined && { isApproximate: true as const }) };
     if (!beganBy(began, query.until, Number(until))) continue;
     if (prefixes !== undefined && !covers(prefixes, parse(`${bytes.toString('utf8', from, nameEnd)}}`).name ?? ''))
       continue;
+    if (isLostOnly && keyExpiry !== undefined) {
+      onOmittedExpiry();
+      continue;
+    }
     const { name, hold } = parse(bytes.toString('utf8', from, to));
     if (name !== undefined && hold !== undefined) holds.push(prefixes === undefined ? hold : { name, ...hold });
   }

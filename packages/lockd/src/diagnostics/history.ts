@@ -30,7 +30,7 @@ import {
   spanLine,
 } from './history-lines.ts';
 import { NameCover } from './name-cover.ts';
-import { hasPlainValue, isKeyExpiry } from './redis-traffic.ts';
+import { hasPlainValue, isKeyExpiry } from './key-expiries.ts';
 
 /**
  * The rate limit for history records. It applies to each share (see `shareOf`) and kind of record, so that frequent
@@ -153,13 +153,6 @@ export class History {
     for (const part of partsOf(request)) this.#consider(part, cause, force);
   }
 
-  /** Records a loss that the holder has reported with its release. The same condition applies as for `holdEnded`. */
-  lossReported(request: LockRequest, reason: EndReason): void {
-    if (reason === 'session-ended') this.sessionExpiring(request.session);
-    const cause = this.#causeOf(request, reason, true);
-    for (const part of partsOf(request)) this.#consider(part, cause, undefined, true);
-  }
-
   #causeOf(
     { session, flags }: LockRequest,
     reason: EndReason | undefined,
@@ -194,7 +187,7 @@ export class History {
    * Queues a history line if the lock was held for long, kept others waiting or was lost. Returns whether one of these
    * applied, even if the rate limit dropped the line.
    */
-  #consider(part: LockRequest, cause: HoldCause, force?: Force, isReported = false): boolean {
+  #consider(part: LockRequest, cause: HoldCause, force?: Force): boolean {
     const { times, clock, store, table } = this.#dependencies;
     if (store === undefined) return false;
     const queue = part.isAlone ? undefined : part.record.queue;
@@ -210,7 +203,7 @@ export class History {
     const heldMs = until - start.since;
     const waitedMs = waiter === undefined ? 0 : until - this.#startOf(Math.abs(waiter.order), until).since;
     if (!isDue && heldMs <= LONG_MS && waitedMs <= LONG_MS) return false;
-    const kind = kindOf(part, cause, heldMs, isReported);
+    const kind = kindOf(part, cause, heldMs);
     const isExpiry = cause === 'lease-expired' && isKeyExpiry(part, cause);
     const budget = this.#budgetOf(shareOf(valueIn(part.session.identity, 'credential'), isExpiry));
     // A key with a random value may be the lock of a crashed holder, so plain cooldowns must not use up its budget.
@@ -431,15 +424,13 @@ function openSpan(wallMs: number): OpenSpan {
 }
 
 /**
- * Programs let leases expire on purpose, as a throttle, so those must not use the budget of losses. A lease whose
- * holder has reported the expiry counts by its duration, like a release. A very long one, or that of a holder that may
- * have crashed, must not compete with a flood of shorter holds.
+ * Programs let leases expire on purpose, as a throttle, so those must not use the budget of losses. A very long hold must
+ * not compete with a flood of shorter ones.
  */
-function kindOf(part: LockRequest, cause: HoldCause, heldMs: number, isReported: boolean): Kind {
-  const byDuration = heldMs >= VERY_LONG_MS ? 'lost' : heldMs > LONG_MS ? 'long' : 'contended';
-  if (cause === 'lease-expired' && !(part.session instanceof KeyedLock))
-    return isReported && byDuration !== 'lost' ? byDuration : 'lease';
-  return isLossCause(cause) ? 'lost' : byDuration;
+function kindOf(part: LockRequest, cause: HoldCause, heldMs: number): Kind {
+  if (cause === 'lease-expired' && !(part.session instanceof KeyedLock)) return 'lease';
+  if (isLossCause(cause) || heldMs >= VERY_LONG_MS) return 'lost';
+  return heldMs > LONG_MS ? 'long' : 'contended';
 }
 
 /** Returns false if the budget has no room for another line. */

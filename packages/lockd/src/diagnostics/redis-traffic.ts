@@ -1,27 +1,6 @@
 /** Interprets the commands of the Redis adapter, which do not state their purpose. */
-import type { EndReason } from '@lockd/client/protocol';
 import { adapterLockOf } from '../lock-table/state/keyed-lock.ts';
-import type { LockRequest } from '../lock-table/state/lock-request.ts';
 import type { Session } from '../lock-table/state/session.ts';
-
-/** The form of the values that the Redlock libraries generate. */
-const REDLOCK_VALUE = /^[0-9a-f]{32}$/;
-/** A timestamp in milliseconds is shorter than this. */
-const MIN_RANDOM_LENGTH = 16;
-
-/**
- * Whether a key of the adapter has expired without a heartbeat, as a cooldown is meant to. One extension is no
- * heartbeat, because `SETNX` gets its expiry that way. Redlock's keys are locks, so their expiry is always a loss.
- */
-export function isKeyExpiry({ session, extra }: LockRequest, reason: EndReason | undefined): boolean {
-  const lock = reason === 'lease-expired' ? adapterLockOf(session) : undefined;
-  return lock !== undefined && (extra?.generation ?? 0) <= 1 && !REDLOCK_VALUE.test(lock.value);
-}
-
-/** Whether the value of a key is too short to be a lock's random value. */
-export function hasPlainValue({ session }: LockRequest): boolean {
-  return (adapterLockOf(session)?.value.length ?? 0) < MIN_RANDOM_LENGTH;
-}
 
 /**
  * The adapter retries a refused acquire with a read. This separates such polls from a holder's reads of its own lock.

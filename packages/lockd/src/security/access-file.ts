@@ -65,10 +65,6 @@ export class AccessFile {
     return { hash: this.#hash, isStale: this.#problem !== undefined };
   }
 
-  get hasQuotas(): boolean {
-    return this.#credentials.some(({ quota }) => quota !== undefined);
-  }
-
   /** The credentials in force, sorted by name. Each version of the file has a new array. */
   get credentials(): readonly Credential[] {
     return this.#credentials;

@@ -29,7 +29,7 @@ test.for(archivesIn(KEPT))('lockd recover restores all records and reservations 
   });
 });
 
-test('the backups have the formats 1, 2 and 3, and all their locks can be read', async () => {
+test('the backups have the formats 1 to 4, and all their locks can be read', async () => {
   const formats: number[] = [];
   for (const file of archivesIn(KEPT)) {
     const kept = unpack(new URL(file, KEPT));
@@ -37,5 +37,5 @@ test('the backups have the formats 1, 2 and 3, and all their locks can be read',
     expectLocksInTable(table, kept);
     formats.push(table.level);
   }
-  expect(formats).toEqual(expect.arrayContaining([1, 2, 3]));
+  expect(formats).toEqual(expect.arrayContaining([1, 2, 3, 4]));
 });

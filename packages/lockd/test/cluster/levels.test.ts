@@ -5,7 +5,7 @@ import { until } from '@lockd/testkit';
 import { RawClient } from '@lockd/testkit/raw-client';
 import { afterEach, describe, expect, test } from 'vitest';
 import { upgradedSince } from '../../src/cluster/upgrade-record.ts';
-import { FIRST_LEVEL, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { BASE_LEVEL, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { askAdmin } from '../support/ask-admin.ts';
 import { TestNodes } from '../support/nodes.ts';
 
@@ -28,12 +28,12 @@ describe('the cluster level', () => {
   test('--cluster-level pins the feature level, finish-upgrade raises it, and a node that is still pinned is then refused', {
     tags: 'thorough',
   }, async () => {
-    cluster = await TestNodes.start(3, { clusterLevel: FIRST_LEVEL });
+    cluster = await TestNodes.start(3, { clusterLevel: BASE_LEVEL });
     const nodes = cluster;
     const client = await RawClient.connect((await nodes.leader()).clientUrl);
     await client.open('used');
     const held = await askAdmin((await nodes.leader()).clientUrl, 'finish-upgrade');
-    expect(held).toMatchObject({ ok: false, message: expect.stringMatching(/^--cluster-level pins n\d at level 1/) });
+    expect(held).toMatchObject({ ok: false, message: expect.stringMatching(/^--cluster-level pins n\d at level 3/) });
     for (const name of ['n1', 'n2']) {
       await nodes.stopNode(name);
       await nodes.startNode(name, { clusterLevel: LATEST_LEVEL });
@@ -42,7 +42,7 @@ describe('the cluster level', () => {
       const answer = await askAdmin((await nodes.leader()).clientUrl, 'finish-upgrade');
       return answer.ok ? undefined : answer['reason'] === 'not-upgraded' || undefined;
     });
-    expect(levels(nodes)).toEqual([FIRST_LEVEL, FIRST_LEVEL, FIRST_LEVEL]);
+    expect(levels(nodes)).toEqual([BASE_LEVEL, BASE_LEVEL, BASE_LEVEL]);
 
     await nodes.stopNode('n3');
     await nodes.startNode('n3', { clusterLevel: LATEST_LEVEL });
@@ -53,7 +53,7 @@ describe('the cluster level', () => {
     await until('the level', () => levels(nodes).every((level) => level === LATEST_LEVEL) || undefined);
 
     await nodes.stopNode('n3');
-    const late = await nodes.startNode('n3', { clusterLevel: FIRST_LEVEL });
+    const late = await nodes.startNode('n3', { clusterLevel: BASE_LEVEL });
     const reason = await until('a refusal', () => late.status().reason ?? undefined);
     expect(reason).toMatch(new RegExp(`the cluster is at level ${LATEST_LEVEL}.*start n3 without --cluster-level`));
     client.close();

@@ -26,7 +26,7 @@ test.for(archivesIn(KEPT))(
   },
 );
 
-test('the data directories have the formats 1, 2 and 3, and a recovery reads all their locks', async () => {
+test('the data directories have the formats 1 to 4, and a recovery reads all their locks', async () => {
   const formats: number[] = [];
   for (const file of archivesIn(KEPT)) {
     const kept = unpack(new URL(file, KEPT));
@@ -34,5 +34,5 @@ test('the data directories have the formats 1, 2 and 3, and a recovery reads all
     expectLocksInTable(table, kept);
     formats.push(table.level);
   }
-  expect(formats).toEqual(expect.arrayContaining([1, 2, 3]));
+  expect(formats).toEqual(expect.arrayContaining([1, 2, 3, 4]));
 });

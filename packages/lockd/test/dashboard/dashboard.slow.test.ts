@@ -72,7 +72,6 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
       { clock },
     );
     const leaking = await connectAs('import.js', 'batch-1');
-    await until('level 3', async () => (await leaking.status()).level === 3);
     await Promise.all(Array.from({ length: 10_000 }, (_, n) => leaking.acquire(`order:${10_000 + n}`)));
     const [web1, web2, worker] = [
       await connectAs('server.js', 'web-1'),

@@ -26,7 +26,6 @@ describe('a schedule whose first run failed, viewed with a credential for one pr
     cluster = await TestNodes.start(1, { accessFile, clientToken: 'root' });
     node = await cluster.leader();
     await using client = await connect({ endpoints: [node.clientUrl], credentials: 'root' });
-    await until('level 3', async () => (await client.status()).level === 3);
     let runs = 0;
     await new Promise<void>((resolve) => {
       const job = client.schedule(NAME, '* * * * * *', { onError: () => {} }, () => {

@@ -48,7 +48,6 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     cluster = await TestNodes.start(1, { accessFile, clientToken: 'root' }, { clock });
     node = await cluster.leader();
     client = await connect({ endpoints: [node.clientUrl], credentials: 'root' });
-    await until('level 3', async () => (await client.status()).level === 3);
     /** Moves the node's clock on, once the log has a timestamp for the latest record of `name`. */
     const moveOn = async (name: string, hoursBehind: number): Promise<void> => {
       await until('a timestamp for the records', async () => {

@@ -122,7 +122,6 @@ export class SimulatedMachine {
           throw new Error('the only member has no peers');
         },
         newClusterId: () => 'cluster',
-        firstIndexMin: FIRST_INDEX_MIN,
         tuning: { ...this.logLimits, firstIndex: () => ({ index: FIRST_INDEX_MIN + 1 }) },
         isSingleNode: this.logLimits !== undefined,
         pid: 0,

@@ -3,7 +3,7 @@
  * only once. So to cover more, add a case with a new name instead of changing one.
  */
 import * as fc from 'fast-check';
-import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
+import { type Command, LOSS, OP } from '../../src/lock-table/commands/definitions.ts';
 import type { LevelRules } from '../../src/lock-table/commands/level-rules.ts';
 import { FIRST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LeaderBooks } from './leader-books.ts';
@@ -370,9 +370,27 @@ const upgrades: Case = (log, level) => {
   return true;
 };
 
+const LEVEL_4_CASES: Record<string, Case> = {
+  'a record that releases its lock': from(4, (log, a, b, c) => {
+    const job = hold(a, 'job', { onceKey: 'monday' });
+    b.acquire('job', WAIT_MS, { onceKey: 'monday' });
+    c.acquire('job', WAIT_MS, { onceKey: 'tuesday' });
+    const finish: Command = [OP.complete, a.id, a.epoch, ++a.seq, a.acked, job, 'monday', 60_000, 1];
+    log.apply(finish);
+    log.apply(finish);
+  }),
+  'reported losses': from(4, (log, a, b) => {
+    const outer = hold(a, 'entered');
+    hold(a, 'entered', { reenter: [outer] });
+    log.apply([OP.release, a.id, a.epoch, ++a.seq, a.acked, outer, LOSS['max-hold']]);
+    const losses = names(1500).flatMap((name) => [hold(b, name), LOSS['session-ended']]);
+    log.apply([OP.close, b.id, b.epoch, ++b.seq, b.acked, losses]);
+  }),
+};
+
 /** Returns the steps of each case that a cluster at `level` can run, by name. */
 export function logCases(level: number): Map<string, LogStep<Command>[]> {
-  const cases = Object.entries({ ...RULE_CASES, ...DEADLOCK_CASES, upgrades });
+  const cases = Object.entries({ ...RULE_CASES, ...DEADLOCK_CASES, ...LEVEL_4_CASES, upgrades });
   const logs = new Map<string, LogStep<Command>[]>();
   for (const [name, write] of [...cases, ...GENERATED_CASES]) {
     const log = new Log();

@@ -393,7 +393,9 @@ export class Model {
       case 9:
         if (request.names.length > 1) return 'LOCKD_INVALID';
         this.complete(request.names[0]!, command[6]);
-        return 'ok:null';
+        if (command[8] !== 1) return 'ok:null';
+        this.release(request);
+        return 'ok:"released"';
       default:
         throw new Error('no such operation');
     }

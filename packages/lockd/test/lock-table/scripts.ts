@@ -493,6 +493,8 @@ export class ScriptWriter {
     const seq = ++author.seq;
     const acked = Math.max(author.acked, seq - 6);
     author.acked = acked;
+    /** Every other operation has its form of cluster level 4. */
+    const hasLevel4 = this.#view.level >= 4 && seq % 2 === 0;
     const older = (distance: number): number => Math.max(1, seq - 1 - distance);
     switch (step.do) {
       case 'acquire': {
@@ -531,7 +533,9 @@ export class ScriptWriter {
       case 'set-limit':
         return [OP.setLimit, id, epoch, seq, acked, NAMES[step.name]!, step.limit];
       case 'close':
-        return [OP.close, id, epoch, seq, acked];
+        return hasLevel4
+          ? [OP.close, id, epoch, seq, acked, [older(0), seq % 5, older(1), 3]]
+          : [OP.close, id, epoch, seq, acked];
       case 'count-down':
         return [OP.countDown, id, epoch, seq, acked, NAMES[step.name]!, `key ${seq % 5}`, 60_000];
       case 'reset-completion':
@@ -563,7 +567,13 @@ export class ScriptWriter {
       case OP.extend:
         return [OP.extend, id, epoch, seq, acked, handle, 700];
       case OP.complete:
-        return [OP.complete, id, epoch, seq, acked, handle, 'k', 60_000];
+        return hasLevel4
+          ? [OP.complete, id, epoch, seq, acked, handle, 'k', 60_000, 1]
+          : [OP.complete, id, epoch, seq, acked, handle, 'k', 60_000];
+      case OP.release:
+        return hasLevel4
+          ? [OP.release, id, epoch, seq, acked, handle, seq % 5]
+          : [OP.release, id, epoch, seq, acked, handle];
       default:
         return [step.op as typeof OP.release, id, epoch, seq, acked, handle];
     }

@@ -99,7 +99,7 @@ test('a new leader’s lock hold and wait metrics include the time before its el
   expect(nodes.node(nodes.leader as string).service.metrics()).not.toContain('payroll');
 });
 
-test('lockd_holds_ended_total counts ended locks by cause on the leader, and counts client.close() as a release', async () => {
+test('lockd_holds_ended_total counts ended locks by cause on every node, and counts client.close() as a release', async () => {
   const { nodes, client, follower, valueOf } = await started();
   const thief = await nodes.connect();
   await nodes.result(client.keyed.acquire('a', { lease: 500 }));
@@ -112,5 +112,5 @@ test('lockd_holds_ended_total counts ended locks by cause on the leader, and cou
       valueOf(`lockd_holds_ended_total{cause="${cause}"}`, name),
     );
   expect(countsOn()).toEqual([1, 1, 1, 0]);
-  expect(countsOn(follower)).toEqual([0, 0, 0, 0]);
+  expect(countsOn(follower)).toEqual([1, 1, 1, 0]);
 });

@@ -49,7 +49,6 @@ async function setUp(more: object = {}) {
     ...more,
   });
   const nodes = [...cluster.nodes.values()];
-  await until('level 3', () => nodes.every((node) => node.status().level === 3));
   // The followers may not be connected to each other yet, and a node's last report to its peers may be from its
   // startup.
   await until('a healthy cluster', () =>

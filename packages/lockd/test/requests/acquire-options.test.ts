@@ -2,7 +2,6 @@ import { ACQUIRE_OPTIONS, type AcquireOptions, parseAcquireOptions } from '@lock
 import { describe, expect, test } from 'vitest';
 import { decodeCommand, encodeCommand } from '../../src/lock-table/commands/command.ts';
 import { type Command, OP, OPTION } from '../../src/lock-table/commands/definitions.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { optionsOf } from '../../src/requests/validation.ts';
 
 const SEQ = 9;
@@ -35,17 +34,9 @@ describe.each(Object.entries(ACQUIRE_OPTIONS))('the acquire option %s', (name, o
   const [given, tuple] = EXAMPLES[name as keyof AcquireOptions];
 
   test('reaches the log in a command of its own cluster level', () => {
-    const options = optionsOf(parseAcquireOptions(given), SEQ, LATEST_LEVEL);
+    const options = optionsOf(parseAcquireOptions(given), SEQ);
     const command: Command = [OP.acquire, 1, 1, SEQ, 0, 'a', 0, 0, options];
     const bytes = encodeCommand(command);
     expect([options, bytes[0], decodeCommand(bytes)]).toEqual([tuple, option.level, command]);
-  });
-
-  test('is accepted from its cluster level on, and refused or dropped below it', () => {
-    expect(optionsOf(given, SEQ, option.level)).toEqual(tuple);
-    for (let level = 1; level < option.level; level++) {
-      if ('feature' in option) expect(() => optionsOf(given, SEQ, level)).toThrow(`cluster level ${option.level}`);
-      else expect(optionsOf(given, SEQ, level)).toEqual(optionsOf({ ...given, [name]: null }, SEQ, level));
-    }
   });
 });

@@ -1,6 +1,5 @@
 import { type KeyedOptions, usableMs } from '@lockd/client/protocol';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { FIRST_INDEX_MIN } from '../../src/lock-table/commands/levels.ts';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 import type { Responder } from '../../src/requests/responder.ts';
 import { type FixtureConnection, GatewayFixture } from '../support/gateway-fixture.ts';
@@ -489,57 +488,6 @@ describe('keyed requests that a node cannot serve', () => {
     expect(noted.mock.calls.map(([bytes]) => Math.sign(bytes))).toEqual([1, -1]);
   });
 
-  test.each([
-    [1, 0],
-    [2, FIRST_INDEX_MIN],
-  ])(
-    'a sessionless (HTTP API) acquire fails at once in an existing cluster at the old feature level %i, and recommends an upgrade',
-    (level, index) => {
-      const { leader } = setUp(Object.assign(new GatewayFixture(undefined, { level }), { beforeFirst: index }));
-      const message = expect.stringContaining('upgrade all nodes');
-      expect(leader.acquire('k')()).toMatchObject({ code: 'LOCKD_UNSUPPORTED', retryable: false, message });
-    },
-  );
-
-  test.each<[string, (fixture: GatewayFixture) => unknown, object]>([
-    [
-      'reaches level 3',
-      ({ nodes }) => nodes.forEach(({ table }) => table.raiseLevel(3, table.index, 1)),
-      { validMs: 5780 },
-    ],
-    ['stays at level 1', () => {}, { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('start all nodes') }],
-  ])(
-    'a sessionless (HTTP API) acquire waits up to 3 s for a new cluster to reach the required feature level, and is then answered (the cluster %s)',
-    (_, happen, answer) => {
-      const cluster = Object.assign(new GatewayFixture(undefined, { level: 1 }), { beforeFirst: FIRST_INDEX_MIN });
-      const { fixture, leader, pass } = setUp(cluster);
-      const acquired = leader.acquire('k');
-      const { keyed } = fixture.node('n1').requests;
-      pass(2950);
-      expect([acquired(), keyed.underWay]).toEqual([undefined, 1]);
-      happen(fixture);
-      pass(50);
-      expect([acquired(), keyed.underWay]).toMatchObject([answer, 0]);
-    },
-  );
-});
-
-test('a sessionless (HTTP API) acquire that waits for a new cluster to reach feature level 3 is dropped if its client disconnects', () => {
-  const cluster = Object.assign(new GatewayFixture(undefined, { level: 1 }), { beforeFirst: FIRST_INDEX_MIN });
-  const { fixture, leader, pass, info } = setUp(cluster);
-  leader.acquire('k');
-  leader.connection.break();
-  for (const { table } of fixture.nodes.values()) table.raiseLevel(3, table.index, 1);
-  pass(100);
-  expect(info()).toBeUndefined();
-});
-
-test('a sessionless (HTTP API) acquire fails with a retryable LOCKD_NO_QUORUM if its node is below feature level 3 and has no leader', () => {
-  const { fixture, follower, pass } = setUp(new GatewayFixture(undefined, { level: 2 }));
-  fixture.elect(undefined);
-  const answer = follower.acquire('k');
-  pass(5000);
-  expect(answer()).toMatchObject({ code: 'LOCKD_NO_QUORUM', retryable: true });
 });
 
 test('a waiting sessionless (HTTP API) acquire gets no lock after its client disconnects, even if it was proposed twice and only the first entry commits', () => {

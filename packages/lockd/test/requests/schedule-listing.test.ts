@@ -43,7 +43,7 @@ class Schedules {
   /** Holds `job` since minute 0. */
   hold(options: AcquireOptions): this {
     this.#apply(OP.noteTime, at(0));
-    this.operate(OP.acquire, 'job', 0, 0, optionsOf(options, this.#seq + 1, 3));
+    this.operate(OP.acquire, 'job', 0, 0, optionsOf(options, this.#seq + 1));
     this.#apply(OP.noteTime, at(0));
     return this;
   }
@@ -327,7 +327,7 @@ test('a scrape runs only the start of a long count, and reports neither an old c
 test('a pause is listed and counted after a snapshot, and the job is overdue only a minute after its end', () => {
   const schedules = new Schedules().record('job', [...keys.run(0), noteKey({ type: 'paused', until: at(10) })]);
   const options = { minHoldMs: 600_000, metadata: { by: 'ops', 'lockd.schedule': 'pause' } };
-  schedules.operate(OP.release, schedules.operate(OP.acquire, 'job', 0, 0, optionsOf(options, 1, 3)));
+  schedules.operate(OP.release, schedules.operate(OP.acquire, 'job', 0, 0, optionsOf(options, 1)));
   const copy = new ScheduleListing(
     restored(chunksOf(schedules.table.beginSnapshot())),
     { wallMs: () => at(5) },

@@ -47,7 +47,7 @@ test.each([
   ],
 ])('an access file in an unusual notation (%s) grants the same rights as the plain form of the file', (_, text) => {
   expect(open(text).file.status).toEqual(open(FILE).file.status);
-  expect(open(text).file.byToken(TOKEN)?.credential.may('use', 'billing/1', 3)).toBe(true);
+  expect(open(text).file.byToken(TOKEN)?.credential.may('use', 'billing/1')).toBe(true);
 });
 
 test.each([
@@ -127,7 +127,7 @@ test.each([
   'the access file prefix "%s" matches lock names literally, without patterns or Unicode normalization',
   (prefix, match, other) => {
     const credential = open(withField(`"use": ["${prefix}"]`)).file.byToken(TOKEN)?.credential;
-    expect([match, other].map((name) => credential?.may('see', canonicalName(name), 3))).toEqual([true, false]);
+    expect([match, other].map((name) => credential?.may('see', canonicalName(name)))).toEqual([true, false]);
   },
 );
 
@@ -136,8 +136,8 @@ test('a credential has a right for a lock if and only if the lock’s name start
   await fc.assert(
     fc.property(fc.array(text), text, (use, name) => {
       const credential = new Credential('c', { see: [], use, force: [], admin: false, quota: undefined });
-      expect(credential.may('see', name, 3)).toBe(use.some((prefix) => name.startsWith(prefix)));
-      expect(credential.may('force', name, 3)).toBe(false);
+      expect(credential.may('see', name)).toBe(use.some((prefix) => name.startsWith(prefix)));
+      expect(credential.may('force', name)).toBe(false);
     }),
     { numRuns: 1000 },
   );
@@ -230,14 +230,6 @@ test('reloading the access file logs each added, changed or removed credential, 
 test('missing outer braces in the access file, and a no-break space in a certificate subject, are reported by name', () => {
   expect(() => open(`  "a": {"sha256":["${'a'.repeat(64)}"]},`)).toThrow('the outer braces are missing');
   expect(open('{"a":{"certificate":"CN=on\u00a0call"}}').lines.join()).toContain('no-break space');
-});
-
-test('a reloaded access file reports no quotas after its last quota was removed', () => {
-  const { file, disk } = open(withField('"quota": 5'));
-  expect(file.hasQuotas).toBe(true);
-  disk.text = FILE;
-  file.reload();
-  expect(file.hasQuotas).toBe(false);
 });
 
 describe('lockd status', () => {

@@ -16,8 +16,8 @@ const ENTRIES = {
 };
 
 /** The client `both` holds and waits for locks of both teams. */
-function setUp(level?: number) {
-  const fixture = new AccessFixture(ENTRIES, level);
+function setUp() {
+  const fixture = new AccessFixture(ENTRIES);
   const [team, both] = [fixture.client('team', 'n2'), fixture.client(ROOT)];
   const other = fixture.client('secret', 'n1', { app: 'secret' });
   for (const name of ['a-secret/1', 'a-secret/2', 'a-secret/3', 'z-secret/1']) other.operate('acquire', name, 0);
@@ -35,9 +35,9 @@ function expectNoSecret({ connection }: Client): void {
   expect(JSON.stringify(connection.received)).not.toContain('secret');
 }
 
-describe.each([3, 2])('at cluster feature level %i', (level) => {
+describe('a credential with a prefix', () => {
   test('a list request omits the locks that the caller may not see before it applies its limit', () => {
-    const { team } = setUp(level);
+    const { team } = setUp();
     const page = (prefix: string, after?: string): string[] =>
       team.result<NameInfo[]>('list', prefix, 1, after).map(({ name }) => name);
     expect([page(''), page('', 'm/1'), page('', 'm/2'), page('a-'), page('latch:')]).toEqual([
@@ -51,7 +51,7 @@ describe.each([3, 2])('at cluster feature level %i', (level) => {
   });
 
   test('inspect and watch do not reveal that a holder waits for a lock that the caller may not see', () => {
-    const { team, both } = setUp(level);
+    const { team, both } = setUp();
     const waits = ({ holders }: NameInfo) => holders[0]?.waitsFor?.map(({ name }) => name);
     expect(waits(both.result('inspect', 'm/2'))).toHaveLength(3);
     expect(waits(team.result('inspect', 'm/2'))).toEqual(['m/1']);
@@ -62,7 +62,7 @@ describe.each([3, 2])('at cluster feature level %i', (level) => {
   });
 
   test('the session list shows and counts only the locks that the caller may see', () => {
-    const { team, both } = setUp(level);
+    const { team, both } = setUp();
     expect(team.result<SessionList>('sessions', 10)).toMatchObject({
       total: 2,
       sessions: [
@@ -75,7 +75,7 @@ describe.each([3, 2])('at cluster feature level %i', (level) => {
   });
 
   test('a deadlock error omits the locks in the cycle that the caller may not see', () => {
-    const fixture = new AccessFixture(ENTRIES, level);
+    const fixture = new AccessFixture(ENTRIES);
     const clients = [fixture.client(ROOT), fixture.client(ROOT), fixture.client('team', 'n2')] as const;
     const held = ['m/2', 'a-secret/1', 'm/1'];
     clients.forEach((client, at) => client.operate('acquire', held[at], 0));
@@ -87,13 +87,6 @@ describe.each([3, 2])('at cluster feature level %i', (level) => {
     expect([kindOf(error), error?.[REPLY.error.detail]]).toEqual(['LOCKD_DEADLOCK', { cycle: ['m/2', 'm/1'] }]);
     expectNoSecret(clients[2]);
   });
-});
-
-test('below cluster feature level 3, access to a countdown latch’s internal queue requires the right for the latch’s name', () => {
-  const [old, current] = [setUp(2).team, setUp(3).team];
-  expect(kindOf(old.request('inspect', 'latch:2:a-secret/latch'))).toBe('LOCKD_UNAUTHORIZED');
-  expect(kindOf(old.operate('acquire', 'latch:2:a-secret/latch', 0))).toBe('LOCKD_UNAUTHORIZED');
-  expect(kindOf(current.operate('acquire', 'latch:2:a-secret/latch', 0))).toBe('granted');
 });
 
 test('two watchers of a lock with different access rights each see only the lock names that they may see', () => {

@@ -40,9 +40,6 @@ async function setUp(count: number, more: Partial<NodeConfiguration> = {}, entri
     await Promise.all(clients.map((client) => client.close()));
     await cluster.stop();
   });
-  await until('the level', () =>
-    [...cluster.nodes.values()].every((node) => node.status().level === (more.clusterLevel ?? 3)),
-  );
   const endpoints = [...cluster.nodes.values()].map((node) => node.clientUrl);
   const client = async (name: string, options: ConnectOptions = {}): Promise<LockClient> => {
     clients.push(await connect({ endpoints, credentials: tokenOf(name), onReleaseError: () => {}, ...options }));
@@ -181,16 +178,6 @@ test('the access file’s rights and quotas are still enforced after a failover'
   });
   await lock.release();
   await second.acquire('app:billing:5');
-});
-
-test('at cluster feature level 2, access rights are enforced, and the status warns that quotas are not', async () => {
-  const { cluster, client } = await setUp(1, { clusterLevel: 2 });
-  const billing = await client('billing');
-  await expect(billing.acquire('app:secret:1')).rejects.toMatchObject({ code: 'LOCKD_UNAUTHORIZED', retryable: false });
-  const { signal } = await billing.acquire('app:billing:1');
-  await (await client('oncall')).acquire('app:billing:1', { steal: true, metadata: { reason: 'why' } });
-  expect(await until('the loss', () => signal.reason as unknown)).toMatchObject({ forcedBy: { reason: 'why' } });
-  expect((await cluster.leader()).status().warnings).toEqual([expect.stringContaining('quotas')]);
 });
 
 test.skipIf(!canSign)(

@@ -8,7 +8,8 @@ import { LeaderBooks } from '../lock-table/leader-books.ts';
 import { CREDENTIALS, keyedScript, script, story } from '../lock-table/scripts.ts';
 import { chunksOf, restored, tableAt } from '../lock-table/table-fixture.ts';
 import { keyOf } from '../support/http-client.ts';
-import { AccessFixture, Client, kindOf, messageOf } from './access-fixture.ts';
+import { hashOf } from '../../src/security/parse-access-file.ts';
+import { AccessFixture, tokenOf, Client, kindOf, messageOf } from './access-fixture.ts';
 
 const ENTRIES = { a: { use: '', quota: 5 }, b: { use: '', quota: 5 } };
 
@@ -122,28 +123,17 @@ test('reloading the access file changes a quota, and a session’s locks count t
   expect(table.namesUsedBy('b')).toBe(0);
 });
 
-test('lock quotas are not enforced at cluster feature level 2, and count existing locks once the level has risen', () => {
-  const fixture = new AccessFixture({ a: { use: '', quota: 1 } }, 2);
-  const client = fixture.client('a');
-  expect(['1', '2'].map((name) => kindOf(client.operate('acquire', name, 0)))).toEqual(['granted', 'granted']);
-  expect(fixture.log.map(({ bytes }) => bytes[0])).toEqual([1, 1, 1]);
-  for (const { table } of fixture.nodes.values()) table.raiseLevel(3, table.index, fixture.term);
-  fixture.turn();
-  expect(messageOf(client.operate('acquire', '3', 0))).toContain('holds or waits for 2 locks');
-});
-
 test('a node proposes a session’s credential again if the log entry was lost in a leader change', () => {
-  const fixture = new AccessFixture(ENTRIES, 2);
+  const fixture = new AccessFixture(ENTRIES);
   const client = fixture.client('a', 'n2');
   client.operate('acquire', '1', 0);
   fixture.node('n1').stop();
-  for (const { table } of fixture.nodes.values()) table.raiseLevel(3, table.index, fixture.term);
-  fixture.turn();
+  fixture.reload({ renamed: { use: '', sha256: hashOf(tokenOf('a')) } });
   fixture.kill('n1');
-  expect(fixture.node('n2').table.namesUsedBy('a')).toBe(0);
+  expect(fixture.node('n2').table.namesUsedBy('renamed')).toBe(0);
   fixture.elect('n2');
   fixture.turn();
-  expect(fixture.node('n2').table.namesUsedBy('a')).toBe(1);
+  expect(fixture.node('n2').table.namesUsedBy('renamed')).toBe(1);
 });
 
 test('after each log entry, every credential’s quota usage equals its usage in a lock table restored from a snapshot', {

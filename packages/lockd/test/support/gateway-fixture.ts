@@ -128,7 +128,6 @@ export class FixtureNode {
       random: () => fixture.nextRandom++,
       electionTimeoutMs: 500,
       hasGroupCommit: false,
-      lossReports: this.sink.lossReports,
       tableBudgetOf: (member) => fixture.budgets.get(member),
       peers: {
         sendApp: (to, payload) => {

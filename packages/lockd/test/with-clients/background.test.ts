@@ -5,11 +5,10 @@ import { expect, onTestFinished, test } from 'vitest';
 const KEY = 'a key that the caller chose';
 
 /**
- * Makes the calls that need cluster level 3 on a client that cannot reach any node for `downMs`. Returns the set of
- * their results.
+ * Makes calls of many kinds on a client that cannot reach any node for `downMs`. Returns the set of their results.
  */
-async function earlyCalls(level: number, downMs: number): Promise<ReadonlySet<unknown>> {
-  const { cluster, internet, nodes, hostOf } = await TestCluster.open(level);
+async function earlyCalls(downMs: number): Promise<ReadonlySet<unknown>> {
+  const { cluster, internet, nodes, hostOf } = await TestCluster.open();
   onTestFinished(() => cluster.close());
   const connecting = cluster.connect({ background: true });
   // The new client is `client-2`, because the test cluster has opened `client-1` itself.
@@ -35,12 +34,11 @@ async function earlyCalls(level: number, downMs: number): Promise<ReadonlySet<un
 }
 
 test.each([
-  [3, 1000, ['ok']],
-  [2, 1000, ['LOCKD_UNSUPPORTED']],
-  [3, 20_000, ['LOCKD_NO_QUORUM', 'LOCKD_WAIT_TIMEOUT']],
+  [1000, ['ok']],
+  [20_000, ['LOCKD_NO_QUORUM', 'LOCKD_WAIT_TIMEOUT']],
 ])(
-  'calls made while a client is offline wait, and then succeed only if the cluster supports them (feature level %i, offline for %i ms, results %j)',
-  async (level, downMs, codes) => {
-    expect(await earlyCalls(level, downMs)).toEqual(new Set(codes));
+  'calls made while a client is offline wait for the cluster (offline for %i ms, results %j)',
+  async (downMs, codes) => {
+    expect(await earlyCalls(downMs)).toEqual(new Set(codes));
   },
 );

@@ -74,7 +74,7 @@ describe.each(PLACES)('on %s', (place) => {
     ],
     ['tryAcquire of a held lock', ONE_COMMIT, () => locks.tryAcquire('held')],
     ['once for a job that is done', ONE_COMMIT, () => locks.once('done', { key: 'k' }, nothing)],
-    ['once for a new job', THREE_COMMITS, (name) => locks.once(name, { key: 'k' }, nothing)],
+    ['once for a new job', TWO_COMMITS, (name) => locks.once(name, { key: 'k' }, nothing)],
     // The connection to the leader and the hello take a round trip each. TCP and TLS would add two more.
     [
       "a new client's first grant",

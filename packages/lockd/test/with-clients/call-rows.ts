@@ -18,7 +18,6 @@ export interface Row {
   readonly hasSignal: boolean;
   /** How the call ends without `timeout` while the cluster is unreachable and the session is still valid. */
   readonly outage: 'fails within requestTimeout' | 'fails at the end of its wait' | 'outlasts it' | 'resolves';
-  readonly level: number;
   /** The result of the call during `close({ drain })`, if it is made outside a running callback. */
   readonly draining: 'ok' | 'LOCKD_CLOSED';
   /** The result after `close()` has resolved. */
@@ -36,7 +35,6 @@ const OPERATION = {
   hasTimeout: true,
   hasSignal: true,
   outage: 'fails within requestTimeout',
-  level: 1,
   draining: 'LOCKD_CLOSED',
   closed: 'LOCKD_CLOSED',
   awaitsRelease: false,
@@ -50,7 +48,7 @@ const LOCK = { ...PERMIT, mode: 'exclusive', reentrant: false };
 const WAIT = { ...OPERATION, outage: 'fails at the end of its wait', defaults: { ...LOCK, wait: '30s' } } as const;
 const TRY = { ...READ, defaults: { ...LOCK, wait: 0 } } as const;
 const ENDLESS = { ...OPERATION, hasTimeout: false, outage: 'outlasts it' } as const;
-const WATCH = { ...ENDLESS, level: 3, awaitsRelease: true } as const;
+const WATCH = { ...ENDLESS, awaitsRelease: true } as const;
 const ON_LOCK = {
   ...OPERATION,
   prepare: (client: LockClient, name: string) => client.acquire(name, { lease: '1h' }),
@@ -61,18 +59,16 @@ const ON_LOCK = {
 const KEYED = {
   ...OPERATION,
   prepare: (client: LockClient, name: string) => client.keyed.acquire(`${name}/held`, { lease: '1h', key: KEY + name }),
-  level: 3,
   draining: 'ok',
 } as const;
 const ON_SCHEDULE = {
   ...WAIT,
   hasTimeout: false,
-  level: 3,
   awaitsRelease: true,
   defaults: { wait: '30s' },
   prepare: (client: LockClient, name: string) => client.once(name, { key: '2027-03-01T00:00:00.000Z skipped' }, body),
 } as const;
-const REDIS = { ...READ, hasTimeout: false, hasSignal: false, level: 3, draining: 'ok' } as const;
+const REDIS = { ...READ, hasTimeout: false, hasSignal: false, draining: 'ok' } as const;
 
 /** The calls that a client offers to the Redis adapter. No entry point exports their type. */
 type RedisPort = Record<'extend', (...args: unknown[]) => Promise<unknown>>;
@@ -121,15 +117,13 @@ export const ROWS: Readonly<Record<string, Row>> = {
   },
   'client.status': { ...OPERATION, call: ({ client }, options) => client.status(options) },
   'client.watch': { ...WATCH, call: ({ client, name }, options) => client.watch(name, options).next() },
-  'client.unreserve': { ...READ, level: 2, call: ({ client, name }, options) => client.unreserve(name, options) },
+  'client.unreserve': { ...READ, call: ({ client, name }, options) => client.unreserve(name, options) },
   'client.resetCompletion': {
     ...OPERATION,
-    level: 3,
     call: ({ client, name }, options) => client.resetCompletion(name, 'k', options),
   },
   'client.revokePermit': {
     ...READ,
-    level: 3,
     defaults: { lockDelay: '17.5s' },
     call: ({ client, name }, options) => client.revokePermit(name, { session: 1, handle: 1 }, options),
   },
@@ -173,12 +167,11 @@ export const ROWS: Readonly<Record<string, Row>> = {
     call: (subject, options) => semaphore(subject).setLimit(3, options),
   },
 
-  'latch.countDown': { ...OPERATION, level: 2, call: (subject, options) => latch(subject).countDown('k', options) },
-  'latch.reset': { ...OPERATION, level: 3, call: (subject, options) => latch(subject).reset(options) },
+  'latch.countDown': { ...OPERATION, call: (subject, options) => latch(subject).countDown('k', options) },
+  'latch.reset': { ...OPERATION, call: (subject, options) => latch(subject).reset(options) },
   'latch.wait': {
     ...WAIT,
     hasTimeout: false,
-    level: 2,
     defaults: { wait: '30s' },
     prepare: (client, name) => client.latch(name, { count: 1 }).countDown('k'),
     call: (subject, options) => latch(subject).wait(options),
@@ -191,7 +184,6 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'keyed.acquire': {
     ...WAIT,
     hasTimeout: false,
-    level: 3,
     awaitsRelease: true,
     defaults: { wait: '30s', mode: 'exclusive' },
     call: ({ client, name }, options) => client.keyed.acquire(name, { lease: '1h', ...options }),
@@ -199,7 +191,6 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'keyed.acquireAll': {
     ...WAIT,
     hasTimeout: false,
-    level: 3,
     awaitsRelease: true,
     defaults: { wait: '30s' },
     call: ({ client, name }, options) => client.keyed.acquireAll([name], { lease: '1h', ...options }),
@@ -207,7 +198,6 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'keyed.withLock': {
     ...WAIT,
     hasTimeout: false,
-    level: 3,
     defaults: { wait: '30s' },
     prepare: KEYED.prepare,
     call: ({ client, name }, options) =>
@@ -224,7 +214,6 @@ export const ROWS: Readonly<Record<string, Row>> = {
 
   'limiter.run': {
     ...ENDLESS,
-    level: 3,
     defaults: { wait: Number.POSITIVE_INFINITY, group: '' },
     call: ({ client, name }, options) =>
       client.limiter(name, { concurrency: 2, rate: 9, per: '1s' }).run(options, body),

@@ -31,7 +31,7 @@ async function open(options: ConnectOptions = {}, level?: number) {
     const rows = Object.entries(ROWS).filter(([title, row]) => isIncluded(row, title));
     const prepared = rows.map(async ([title, row]) => {
       const name = `${++nameCount}:`;
-      const lock = (row.level <= (level ?? row.level) ? await row.prepare?.(client, name) : undefined) as HeldLock;
+      const lock = (await row.prepare?.(client, name)) as HeldLock;
       return { title, row, subject: { client, name, lock } };
     });
     return await cluster.advanceUntil(Promise.all(prepared));
@@ -343,11 +343,6 @@ describe('a rejection has the awaiting function in its stack, and the lock in it
     expect(await check(scene, rejecting, { signal: 7 })).toEqual(rejecting.map(({ title }) => title));
   });
 
-  test('if the cluster level is too low', async () => {
-    const scene = await open({}, 1);
-    const calls = await scene.prepare((row) => row.level > 1);
-    expect(await check(scene, calls, {})).toEqual(calls.map(({ title }) => title));
-  });
 });
 
 describe('an abort', () => {
@@ -440,16 +435,13 @@ describe('close()', () => {
   });
 });
 
-test.each([1, 2])(
-  'at cluster feature level %i, exactly the calls that need a higher level fail with LOCKD_UNSUPPORTED',
-  async (level) => {
-    const scene = await open({}, level);
-    const calls = await scene.prepare();
-    const results = scene.start(calls);
-    await scene.cluster.advance(1);
-    expectStates(calls, results, (row) => (row.level <= level ? 'ok' : 'LOCKD_UNSUPPORTED'));
-  },
-);
+test('at cluster level 3, every call succeeds', async () => {
+  const scene = await open({}, 3);
+  const calls = await scene.prepare();
+  const results = scene.start(calls);
+  await scene.cluster.advance('1s');
+  expectStates(calls, results, () => 'ok');
+});
 
 test('with `awaitRelease: false`, a call that could overtake a pending release is delayed until that release is acknowledged', async () => {
   const scene = await open({ awaitRelease: false });

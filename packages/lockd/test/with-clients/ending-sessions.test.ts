@@ -7,14 +7,13 @@ import { NodeConnection } from '../../src/support/node-connection.ts';
 import { GatewayFixture } from '../support/gateway-fixture.ts';
 import { TestNodes } from '../support/nodes.ts';
 
-async function setUp(count: number, clusterLevel = 3) {
-  const cluster = await TestNodes.start(count, { clusterLevel });
+async function setUp(count: number) {
+  const cluster = await TestNodes.start(count);
   const clients: LockClient[] = [];
   onTestFinished(async () => {
     await Promise.all(clients.map((client) => client.close()));
     await cluster.stop();
   });
-  await until('the level', () => [...cluster.nodes.values()].every((node) => node.status().level === clusterLevel));
   const endpoints = [...cluster.nodes.values()].map((node) => node.clientUrl);
   const client = async (options: ConnectOptions = {}): Promise<LockClient> => {
     // Use a long TTL, so that only a close, and not an expiry, can free the session's locks before the test times out.
@@ -102,17 +101,6 @@ test('a node proposes an operator’s request to end a session again if the firs
   for (let step = 0; step < 4; step++) fixture.advance(50);
   expect(operator.all('result')).toMatchObject([{ [REPLY.result.value]: { session } }]);
   expect(fixture.node('n1').table.isRenewable(session)).toBe(false);
-});
-
-test('a cluster at feature level 2 refuses to end a session for an operator, and advises finishing the upgrade', async () => {
-  const { end, other } = await setUp(1, 2);
-  const lock = await other.acquire('job');
-  await expect(end(other.session)).rejects.toMatchObject({
-    details: { code: 'LOCKD_UNSUPPORTED' },
-    message: expect.stringMatching(/needs cluster level 3.*finish-upgrade/),
-  });
-  expect((await other.inspect('job')).holders[0]).not.toHaveProperty('identity');
-  await lock.release();
 });
 
 test.each(['before', 'during'])(

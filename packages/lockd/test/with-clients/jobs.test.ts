@@ -116,18 +116,3 @@ test('revokePermit() revokes one holder’s permit, and keeps its slot reserved 
   expect((await cluster.advanceUntil(semaphore.acquire())).slot).toBe(stuck.slot);
 });
 
-test('below cluster feature level 3, resetCompletion(), latch.reset(), revokePermit() and skipIfRunning reject with LOCKD_UNSUPPORTED', async () => {
-  const { a } = await setUp(2);
-  await a.once('report', { key: 'monday' }, () => {});
-  for (const call of [
-    () => a.resetCompletion('report', 'monday'),
-    () => a.latch('import', { count: 1 }).reset(),
-    () => a.revokePermit('api', { session: 1, handle: 1 }),
-    () => a.cronJob('report', { key: 'tuesday', skipIfRunning: true }, () => {}),
-  ])
-    await expect(call()).rejects.toMatchObject({
-      code: 'LOCKD_UNSUPPORTED',
-      message: expect.stringContaining('needs cluster level 3') as string,
-    });
-  expect(await keysOf(a, 'report')).toEqual(['monday']);
-});

@@ -173,13 +173,6 @@ test.each([
   await expect(client.keyed.acquire('doc', options as never)).rejects.toMatchObject(refusal);
 });
 
-test('the sessionless keyed.acquire() rejects with LOCKD_UNSUPPORTED below cluster feature level 3', async () => {
-  const old = (await TestCluster.open(2)).cluster;
-  const refusal = { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('needs cluster level 3') };
-  await expect((await old.connect()).keyed.acquire('doc', { lease: '1s' })).rejects.toMatchObject(refusal);
-  await old.close();
-});
-
 test('a sessionless keyed.acquire() that fails during a long outage leaves no lock held, even if its request commits afterwards', async () => {
   await cluster.close();
   const opened = await TestCluster.open();

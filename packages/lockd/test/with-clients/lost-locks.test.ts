@@ -5,27 +5,28 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ignore, range } from './each-fixture.ts';
 import { never, untilAborted } from './schedule-fixture.ts';
 
-async function setUp() {
-  const { cluster, internet, nodes, hostOf, history, metrics } = await TestCluster.open();
+async function setUp(level?: number) {
+  const { cluster, internet, nodes, hostOf, history, metrics } = await TestCluster.open(level);
   onTestFinished(() => cluster.close());
   vi.spyOn(process, 'emitWarning').mockImplementation(ignore);
   // A node records a history only once it knows that it has caught up.
   await cluster.advance('3s');
   const connect: TestCluster['connect'] = (options) =>
     cluster.connect({ prefix: 'app/', sessionTtl: '4s', onReleaseError: ignore, ...options });
-  const search = async (prefix: string, isLostOnly: boolean): Promise<string[]> => {
+  const find = async (prefix: string, isLostOnly: boolean) => {
     const query = { name: '', since: 0, until: Number.MAX_SAFE_INTEGER, limit: 200 };
-    const found = await cluster.advanceUntil(history({ ...query, search: { prefixes: [prefix], isLostOnly } }));
-    return (found?.holds ?? []).map(({ name, cause }) => `${name} ${cause}`).sort();
+    return (await cluster.advanceUntil(history({ ...query, search: { prefixes: [prefix], isLostOnly } })))!;
   };
-  /** The counters of losses, summed over the nodes. */
+  const search = async (prefix: string, isLostOnly: boolean): Promise<string[]> =>
+    (await find(prefix, isLostOnly)).holds.map(({ name, cause }) => `${name} ${cause}`).sort();
+  /** The counters of losses, which all running nodes must agree on. */
   const counted = (): Record<string, number> => {
-    const sums: Record<string, number> = {};
-    for (const [, cause = '', count] of metrics()
-      .join('')
-      .matchAll(/^lockd_holds_ended_total\{cause="(?!released)(.+)"\} ([1-9]\d*)/gm))
-      sums[cause] = (sums[cause] ?? 0) + Number(count);
-    return sums;
+    const pattern = /^lockd_holds_ended_total\{cause="(?!released)(.+)"\} ([1-9]\d*)/gm;
+    const [first = {}, ...others] = metrics()
+      .filter((text) => text !== '')
+      .map((text) => Object.fromEntries([...text.matchAll(pattern)].map(([, cause, count]) => [cause, Number(count)])));
+    expect(others).toEqual(others.map(() => first));
+    return first;
   };
   /** Waits until the cluster would have ended every lock by itself. */
   const losses = async () => {
@@ -48,7 +49,7 @@ async function setUp() {
         });
       }),
     );
-  return { cluster, internet, nodes, hostOf, metrics, connect, search, losses, outage, firstTick };
+  return { cluster, internet, nodes, hostOf, metrics, connect, find, search, losses, outage, firstTick };
 }
 
 describe.each<[string, (client: LockClient, options: object) => Promise<HeldLock>, string[]]>([
@@ -89,7 +90,7 @@ test('a suspended client with onDisconnect has lost its session, and not its con
   expect((await losses()).listed).toEqual(['app/a session-expired']);
 });
 
-test('a loss that only a follower has received is counted, and wins in the merged history', async () => {
+test('a loss that a follower has received is counted by every node', async () => {
   const { cluster, internet, nodes, hostOf, metrics, connect, search, losses } = await setUp();
   const client = await connect({ sessionTtl: '1m' });
   const leader = nodes[metrics().findIndex((text) => text.includes('\nlockd_raft_is_leader 1'))] as string;
@@ -98,7 +99,36 @@ test('a loss that only a follower has received is counted, and wins in the merge
   await cluster.advanceUntil(client.acquire('a', { maxHold: '5s' }));
   expect(await losses()).toEqual({ listed: ['app/a max-hold'], counted: { 'max-hold': 1 } });
   expect(await search('', false)).toEqual(['app/a max-hold']);
-  expect(metrics()[nodes.indexOf(leader)]).toContain('lockd_holds_ended_total{cause="max-hold"} 0');
+  expect(metrics()[nodes.indexOf(leader)]).toContain('lockd_holds_ended_total{cause="max-hold"} 1');
+});
+
+test('a loss is still there after the node that received it is killed', async () => {
+  const { cluster, connect, losses } = await setUp();
+  await (await connect()).acquire('a', { maxHold: '2s' });
+  await cluster.advance('2.1s');
+  await cluster.killLeader();
+  expect(await losses()).toEqual({ listed: ['app/a max-hold'], counted: { 'max-hold': 1 } });
+});
+
+test('at cluster level 3, the release of a lost lock frees it, without its reason', async () => {
+  const { cluster, connect, losses } = await setUp(3);
+  const client = await connect();
+  await client.acquire('a', { maxHold: '2s' });
+  await cluster.advance('2s');
+  expect(await client.list()).toEqual([]);
+  expect(await losses()).toEqual({ listed: [], counted: {} });
+});
+
+test('keyed locks that expire unused are counted apart, and crowd out no loss', { tags: 'thorough' }, async () => {
+  const { cluster, connect, find } = await setUp();
+  const { keyed } = await connect();
+  await cluster.advanceUntil(Promise.all(range(2100).map((each) => keyed.acquire(`cart/${each}`, { lease: '2s' }))));
+  const { key } = await keyed.acquire('worker', { lease: '2s' });
+  await keyed.extend('worker', key, '2s');
+  await cluster.advance('5s');
+  const { holds, keyExpiryCount, gaps } = await find('', true);
+  expect([holds.map(({ name }) => name), gaps.filter(({ since }) => since > 0)]).toEqual([['app/worker'], []]);
+  expect(keyExpiryCount).toBeGreaterThanOrEqual(2000);
 });
 
 test('if an abort listener closes the client, only the lost lock counts', async () => {
@@ -119,13 +149,14 @@ test('if an abort listener closes the client, the lockDelay of the lost lock sti
   expect(await losses()).toEqual({ listed: ['app/a max-hold'], counted: { 'max-hold': 1 } });
 });
 
-test('a close reports 5,000 locks, and frees the others too', { tags: 'thorough' }, async () => {
-  const { cluster, connect, losses } = await setUp();
+test('a close reports 5,000 locks, frees the others too, and leaves a gap', { tags: 'thorough' }, async () => {
+  const { cluster, connect, losses, find } = await setUp();
   const client = await connect();
   const [first] = await cluster.advanceUntil(Promise.all(range(5100).map((each) => client.acquire(`${each}`))));
   void first?.signal;
   await cluster.setClockOffset(client, '5s');
   expect((await losses()).counted).toEqual({ 'session-ended': 5000 });
+  expect((await find('app/5099', true)).gaps.filter(({ since }) => since > 0)).not.toEqual([]);
   expect(await client.list()).toEqual([]);
 });
 
@@ -217,16 +248,15 @@ test('an expired lease of over a minute is recorded during a flood of releases',
   expect(await search('app/billing', true)).toEqual(['app/billing lease-expired']);
 });
 
-test('a crashed holder with a lease is recorded during a flood of expired leases', { tags: 'thorough' }, async () => {
-  const { cluster, internet, nodes, hostOf, connect, search } = await setUp();
-  const [web, worker] = [await connect(), await connect()];
-  await worker.acquire('billing', { lease: '2s' });
-  for (const node of nodes) internet.cut(hostOf(worker), node);
-  // Their holder gives them back just before the cluster ends the worker's lease.
-  await cluster.advance(450);
+test('a flood of expired leases shows as a gap, and not as releases', { tags: 'thorough' }, async () => {
+  const { cluster, connect, find } = await setUp();
+  const web = await connect();
   await cluster.advanceUntil(Promise.all(range(2100).map((each) => web.acquire(`throttle/${each}`, { lease: '2s' }))));
+  await cluster.advance(20);
+  await web.acquire('billing', { lease: '2s' });
   await cluster.advance('5s');
-  expect(await search('app/billing', true)).toEqual(['app/billing lease-expired']);
+  const { holds, gaps } = await find('app/billing', false);
+  expect([holds, gaps.filter(({ since }) => since > 0).length > 0]).toEqual([[], true]);
 });
 
 test.each(['1s', '1m'] as const)(

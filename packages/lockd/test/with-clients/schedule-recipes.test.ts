@@ -35,7 +35,6 @@ test('the commands of the guide pause a job, and end the pause', { tags: 'thorou
   onTestFinished(() => nodes.stop());
   const endpoint = (await nodes.leader()).clientUrl;
   await using client = await connect({ endpoints: [endpoint] });
-  await until('level 3', async () => (await client.status()).level === 3);
   const command = async (line: number): Promise<void> => {
     // The guide addresses the application of the reader's machine, and the test its own node.
     const printed = codeOf('Pause a job', 'sh').split('\n')[line] ?? '';

@@ -395,15 +395,4 @@ describe('the handle of a schedule', () => {
 });
 
 describe('the arguments of schedule()', () => {
-  test('below cluster feature level 3, schedule() throws LOCKD_UNSUPPORTED, or passes it to onError if the client is still connecting', async () => {
-    const { cluster, connect, a, starts, errors, schedule } = await setUp(2);
-    const error = { code: 'LOCKD_UNSUPPORTED', message: expect.stringMatching(/`schedule` needs.*finish-upgrade/) };
-    expect(() => schedule(a, DAILY)).toThrow(expect.objectContaining(error));
-    await cluster.killLeader();
-    await cluster.killLeader();
-    schedule(await connect({ background: true }), '0 4 * * *');
-    await cluster.restartNodes();
-    await cluster.advance('10s');
-    expect([starts, errors]).toMatchObject([[], [error]]);
-  });
 });

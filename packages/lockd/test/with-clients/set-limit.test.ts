@@ -4,8 +4,8 @@ import { describe, expect, test } from 'vitest';
 import { ignore, range } from './each-fixture.ts';
 import { setUp } from './schedule-fixture.ts';
 
-async function underLoad(limit: number, level?: number) {
-  const scene = await setUp(level);
+async function underLoad(limit: number) {
+  const scene = await setUp();
   const { cluster, a } = scene;
   const semaphore = a.semaphore('exports', { limit });
   const running = new Set<{ readonly held: boolean }>();
@@ -46,8 +46,8 @@ describe('once setLimit has lowered the limit, it holds for', () => {
     expect(seen.most).toBe(2);
   });
 
-  test.each([1, 3])('the requests that were not sent yet, at cluster level %i', async (level) => {
-    const { cluster, seen, ask, change } = await underLoad(10, level);
+  test('the requests that were not sent yet', async () => {
+    const { cluster, seen, ask, change } = await underLoad(10);
     ask(40);
     await cluster.advanceUntil(change(2));
     await cluster.advance('3s');

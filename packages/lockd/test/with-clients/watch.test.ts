@@ -185,23 +185,6 @@ test('watch and observe throw for invalid names and options', () => {
   expect(() => client.election('job').observe({ signal: {} as AbortSignal })).toThrow(/AbortSignal/);
 });
 
-test.each([false, true])(
-  'below cluster feature level 3, a watch rejects with LOCKD_UNSUPPORTED, and the client keeps its locks (background: %s)',
-  async (background) => {
-    await cluster.close();
-    ({ cluster } = await TestCluster.open(2));
-    const old = await cluster.connect({ background, onDisconnect: 'release' });
-    const { ended } = collect(old.watch('job'));
-    const lock = await cluster.advanceUntil(old.acquire('job'));
-    expect(await ended).toMatchObject({
-      code: 'LOCKD_UNSUPPORTED',
-      message: expect.stringContaining('finish-upgrade'),
-    });
-    await cluster.advance('1m');
-    expect(lock.held).toBe(true);
-  },
-);
-
 /** Resolves with true when the name is free, and with false if the watch ends first. */
 async function untilFree(name: string): Promise<boolean> {
   for await (const { holderCount } of client.watch(name)) if (holderCount === 0) return true;

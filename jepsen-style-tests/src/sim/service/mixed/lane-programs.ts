@@ -47,16 +47,14 @@ async function nest(lane: MixedLane, from: number): Promise<void> {
 
 /** Acquires two nested locks in random order. If that deadlocks, one of the requests fails with `LOCKD_DEADLOCK`. */
 const inAnyOrder: Program = async (lane) => {
-  const { client, random, time, level, counters } = lane.around;
+  const { client, random, time, counters } = lane.around;
   const [first, second] = random.shuffle(RING) as [string, string];
   await client.withLock(first, { wait: random.between(500, 8000) }, (lock) =>
     lane.within(lock, async () => {
       await time.sleep(random.between(0, 500), lock.signal);
       const sinceNs = time.nowNs();
-      // Nodes detect deadlocks only from cluster feature level 2 on, so use a short timeout before that.
-      const wait = level() < 2 ? random.between(500, 8000) : ENDLESS_MS;
       try {
-        await client.withLock(second, { wait }, (inner) => lane.within(inner, () => lane.work(inner)));
+        await client.withLock(second, { wait: ENDLESS_MS }, (inner) => lane.within(inner, () => lane.work(inner)));
       } catch (error) {
         if (!(error instanceof LockdError && error.code === 'LOCKD_DEADLOCK')) throw error;
         const waitedMs = (time.nowNs() - sinceNs) / 1e6;

@@ -1,5 +1,4 @@
 import * as fc from 'fast-check';
-import { FIRST_LEVEL } from 'lockd/service';
 import type { Belief } from '../belief.ts';
 import { type CALLS, runSteps } from './calls.ts';
 import { steps } from './generator.ts';
@@ -48,8 +47,6 @@ const DEFAULT_WAIT_MS = 6000;
 export class LaneStage implements Stage, Witness {
   readonly witness: Witness = this;
   readonly latches: LatchBook;
-  /** Assume the lowest cluster feature level, because the simulator may start there and upgrade during the run. */
-  readonly level = FIRST_LEVEL;
   readonly #lane: MixedLane;
   readonly #beliefs = new Map<Grant, Belief>();
   readonly #failures: unknown[] = [];

@@ -20,8 +20,6 @@ export interface MixedSurroundings {
   readonly latches: LatchBook;
   readonly keyedClaims: KeyedClaims;
   readonly account: FencedAccount;
-  /** Returns the cluster's current feature level. */
-  readonly level: () => number;
   readonly spy?: CallSpy;
 }
 

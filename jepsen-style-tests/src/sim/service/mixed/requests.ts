@@ -92,7 +92,7 @@ export async function underLock<Options extends RequestOptions, Result>(
   const ownNames =
     outer === undefined ? wanted.names : [outer.names.find((each) => each === wanted.names[0]) ?? outer.name];
   const names = ownNames.map((name) => clusterName(actor, wanted.style === 'web' ? `web-locks:${name}` : name));
-  const options = validOptions(scope, step.options ?? ({} as Options), wanted, names);
+  const options = validOptions(scope, step.options ?? ({} as Options), wanted);
   const request: Request = {
     actor,
     names,
@@ -270,7 +270,6 @@ function validOptions<Options extends RequestOptions>(
   scope: Scope,
   given: Options,
   wanted: Wanted,
-  names: readonly string[],
 ): Options {
   const options: { -readonly [Key in keyof RequestOptions]: RequestOptions[Key] } = { ...given };
   if (scope.grants[0]?.lock === undefined) delete options.reentrant;
@@ -279,23 +278,15 @@ function validOptions<Options extends RequestOptions>(
   // The SDK logs a warning if `timeout` is given without `wait`.
   if (options.wait === undefined) delete options.timeout;
   const isEndless = options.wait === undefined ? wanted.isEndless : options.wait === Number.POSITIVE_INFINITY;
-  if (isEndless === true && !isDeadlockDetectable(scope, options, wanted, names))
+  if (isEndless === true && !isDeadlockDetectable(scope, options, wanted))
     return { signal: GIVE_UP_MS, ...options } as Options;
   return options as Options;
 }
 
 /** Whether lockd guarantees to detect and break every deadlock that this lock request can be part of. */
-function isDeadlockDetectable(
-  { stage, grants }: Scope,
-  { background }: RequestOptions,
-  { style, limit }: Wanted,
-  names: readonly string[],
-): boolean {
-  if (stage.level < 2) return false;
+function isDeadlockDetectable({ grants }: Scope, { background }: RequestOptions, { style }: Wanted): boolean {
   if (grants.length > 0 && (background === true || style === 'web' || style === 'keyed')) return false;
-  const isNestedPermit = ({ mode, request }: Grant): boolean =>
-    limit !== undefined && mode === 'permit' && request.names[0] === names[0];
-  return grants.every((grant) => grant.request.isTracked && (stage.level >= 3 || !isNestedPermit(grant)));
+  return grants.every((grant) => grant.request.isTracked);
 }
 
 function longestWaitMs({ actor }: Scope, { wait, steal, signal }: RequestOptions, { isEndless }: Wanted): number {

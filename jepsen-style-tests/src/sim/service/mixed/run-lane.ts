@@ -56,25 +56,24 @@ const pickFixed: Picker = ({ around: { random, time } }) =>
 const pickKeyed: Picker = ({ around }) => around.random.pick(KEYED_PROGRAMS);
 
 async function runFixed(lane: MixedLane, pick: Picker): Promise<void> {
-  const { random, time, stop, counters, level } = lane.around;
+  const { random, time, stop, counters } = lane.around;
   while (!stop.aborted) {
     const [what, program] = pick(lane);
-    const levelBefore = level();
     try {
       await program(lane);
       counters.add(`mixed: ${what}`);
     } catch (error) {
-      judge(lane, error, what, levelBefore);
+      judge(lane, error, what);
     }
     await time.sleep(random.between(20, 260), stop);
   }
 }
 
-function judge({ around }: MixedLane, error: unknown, what: string, level: number): void {
+function judge({ around }: MixedLane, error: unknown, what: string): void {
   if (!(error instanceof LockdError)) throw error;
   const { code, message } = error;
-  // From cluster feature level 2 on, locks and semaphores can share a name, so a kind mismatch is a bug.
-  if (NEVER.has(code) || (code === 'LOCKD_KIND_MISMATCH' && level >= 2))
+  // Locks and semaphores can share a name, so a kind mismatch is a bug.
+  if (NEVER.has(code) || code === 'LOCKD_KIND_MISMATCH')
     throw new Violation('no undue refusal', `${around.name} gets ${code} from ${what}: ${message}`);
   around.counters.add(`mixed: ${code}`);
 }

@@ -1,7 +1,7 @@
 /** Runs one generated program on the test cluster of `lockd/testing`. */
 import { AsyncResource } from 'node:async_hooks';
 import { type ConnectOptions, type LockClient, LockdError } from '@lockd/client';
-import { LATEST_LEVEL, type OpenTestCluster, TestCluster } from 'lockd/service';
+import { type OpenTestCluster, TestCluster } from 'lockd/service';
 import { TransportTap } from '../../../workload/transport-tap.ts';
 import { FencedAccount } from '../../world/fenced-account.ts';
 import { Violation } from '../../world/violation.ts';
@@ -51,7 +51,6 @@ class ProgramRun implements Stage {
   readonly witness: Observer;
   readonly latches = new LatchBook();
   readonly batches: BatchBook;
-  readonly level: number;
   readonly #opened: Required<OpenTestCluster>;
   readonly #trace: (line: string) => void;
   readonly #outside = new AsyncResource('ProgramRun');
@@ -67,8 +66,7 @@ class ProgramRun implements Stage {
   #auditor: LockClient | undefined;
   #isAuditDue = false;
 
-  constructor(opened: Required<OpenTestCluster>, { trace, level = LATEST_LEVEL }: RunSettings) {
-    this.level = level;
+  constructor(opened: Required<OpenTestCluster>, { trace }: RunSettings) {
     this.#opened = opened;
     this.#originMs = opened.nowMs();
     this.#trace = (line) => trace?.(`${String(this.nowMs()).padStart(7)}  ${line}`);

@@ -121,8 +121,6 @@ export interface Stage {
   readonly latches: LatchBook;
   /** Undefined if the environment generates no calls of `each`. */
   readonly batches?: BatchBook;
-  /** The lowest feature level that the cluster may have. It determines which deadlocks the cluster detects. */
-  readonly level: number;
   nowMs(): number;
   /** Resolves after `ms`, or when `signal` aborts. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;

@@ -138,7 +138,6 @@ class Restores implements Run {
           take: (client, report) => this.#judged(() => this.#tokens.take(client, report)),
           died: () => undefined,
         },
-        level: () => this.#truth.table.level,
         onReceived: (client) => this.#beliefs.received(client),
       });
     });

@@ -29,7 +29,6 @@ const STATUS_OF: Readonly<Partial<Record<ErrorCode, number>>> = {
   LOCKD_UNAUTHORIZED: 403,
   LOCKD_BUSY: 409,
   LOCKD_NOT_HELD: 410,
-  LOCKD_UNSUPPORTED: 501,
 };
 const UNAVAILABLE = 503;
 

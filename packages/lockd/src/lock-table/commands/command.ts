@@ -60,8 +60,9 @@ function levelOf(command: Command): number {
     if (command.length <= options) return FIRST_LEVEL;
     return OPTION_LEVELS[(command[options] as Options).length - 1] ?? FIRST_LEVEL;
   }
-  if (op === OP.open && command.length > COMMAND.open.identity) return 3;
-  return LEVELS[op] ?? FIRST_LEVEL;
+  const levels = LEVELS[op];
+  if (levels === undefined) return FIRST_LEVEL;
+  return command.length > levels.shortLength ? levels.optionalLevel : levels.level;
 }
 
 /**

@@ -35,6 +35,8 @@ export const FLAG = {
   asks: 2048,
   /** A shared grant that bypassed the queue, because its caller already shared the name. From cluster level 3 on. */
   bypassed: 4096,
+  /** Two bits with the `LOSS` that the holder has reported, or 0. From cluster level 4 on. */
+  loss: 24_576,
   /** The reservation replaces a keyed lock after a recovery from a backup. From cluster level 3 on. */
   recovered: 65_536,
 } as const;

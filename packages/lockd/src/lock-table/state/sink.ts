@@ -22,6 +22,8 @@ export interface LockObserver {
    * as the holder.
    */
   holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean, force?: Force): void;
+  /** Called if a client has lost more locks than it could report, so that some of them will end as if released. */
+  lossesOmitted?(): void;
   /** Called before a held lock is upgraded or downgraded. */
   modeChanging?(request: LockRequest): void;
   /** Called before the holds of a session end because it was not renewed. */

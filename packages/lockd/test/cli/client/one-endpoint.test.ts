@@ -22,7 +22,7 @@ const COMMANDS = [['sessions'], ['top'], ['history', 'job'], ['member', 'list'],
 let cluster: TestNodes;
 
 beforeAll(async () => {
-  cluster = await TestNodes.start(3, { clusterLevel: 2 });
+  cluster = await TestNodes.start(3, { clusterLevel: 3 });
   await until('all links', () => [...cluster.nodes.values()].every((node) => node.status().peers?.length === 2));
 });
 

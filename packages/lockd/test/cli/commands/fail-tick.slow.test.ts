@@ -55,7 +55,6 @@ describe('beside the last release', { timeout: 120_000 }, () => {
     );
     onTestFinished(() => node.stop().then(() => rmSync(directory, { recursive: true, force: true })));
     await using client = await current.connect({ endpoints: [address], connectTimeout: '60s' });
-    await until('level 3', async () => (await client.status()).level === 3);
     const ticks: number[] = [];
     client.schedule('job', '* * * * * *', { maxHold: '1h' }, (tick) => {
       ticks.push(tick.scheduledAt.getTime());

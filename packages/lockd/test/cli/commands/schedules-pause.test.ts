@@ -19,7 +19,6 @@ async function start() {
   const { clientUrl } = await cluster.leader();
   const client = await connect({ endpoints: [clientUrl], credentials: 'root' });
   onTestFinished(() => client.close());
-  await until('level 3', async () => (await client.status()).level === 3);
   client.schedule('app/job', '@yearly', { timeZone: 'UTC' }, () => {});
   await until('the schedule', async () => (await client.listSchedules()).length === 1);
   const isPaused = async (): Promise<boolean> => (await client.listSchedules())[0]?.pausedUntil !== undefined;

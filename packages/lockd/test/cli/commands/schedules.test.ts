@@ -21,7 +21,6 @@ beforeAll(async () => {
   cluster = await TestNodes.start(1);
   endpoint = (await cluster.leader()).clientUrl;
   client = await connect({ endpoints: [endpoint] });
-  await until('level 3', async () => (await client.status()).level === 3);
   await record('a/good', ...keys.run(0), keys.exists(1, { ended: keys.at(0), attempt: 1, ms: 1500 }));
   await record('a/mail', ...keys.run(-1), ...keys.run(0, 'failed', 'web-2'));
   await record('a/new', keys.exists(0));

@@ -86,20 +86,6 @@ test('HTTP clients and SDK clients share the same locks, wait queues and fencing
   expect((await http.extend(odd, 'k')).status).toBe(410);
 });
 
-test.each([1, 2])(
-  'at cluster feature level %i, HTTP lock requests get 501 with a hint to run finish-upgrade, and reads still work',
-  { tags: 'thorough' },
-  async (clusterLevel) => {
-    const { http } = await start(1, { clusterLevel, electionTimeoutMs: 150, heartbeatMs: 20 });
-    for (const reply of await Promise.all([http.acquire('a', 'k'), http.extend('a', 'k'), http.release('a', 'k')]))
-      expect(reply).toMatchObject({
-        status: 501,
-        body: { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('finish-upgrade'), retryable: false },
-      });
-    expect((await http.inspect('a')).status).toBe(200);
-  },
-);
-
 test('a node that has not been admitted to its cluster answers an HTTP acquire with 503 and that reason', {
   tags: 'thorough',
 }, async () => {

@@ -120,8 +120,22 @@ describe('requests from the wire', () => {
     const message = ['acquire', 7, 3, 1, 'a', 0, 250, options];
     const first = [2, 3, 0, 5, 0, [], [], [1], 0, 'k'];
     expect(toCommand(message, 4, 2)).toEqual([OP.acquire, 7, 4, 3, 1, 'a', 0, 250, [...first, 1, 1, 0]]);
-    // Options of a later cluster level are omitted, or refused if omitting them would change the request's meaning.
-    expect(toCommand(message, 4, 1)).toEqual([OP.acquire, 7, 4, 3, 1, 'a', 0, 250, first]);
+  });
+
+  test.each<[readonly unknown[], readonly unknown[], readonly unknown[]]>([
+    [['complete', 7, 3, 1, 2, 'k', 50, true], [OP.complete, 7, 4, 3, 1, 2, 'k', 50], [1]],
+    [['release', 7, 3, 1, 2, [[2, 'max-hold']]], [OP.release, 7, 4, 3, 1, 2], [1]],
+    [['close', 7, 3, 1, [[1, 'lease-expired'], 'junk', [2, 'other'], [2, 'session-expired']]], [OP.close, 7, 4, 3, 1], [[1, 2, 2, 3]]],
+  ])('%j has its last field in the log only from cluster level 4 on', (message, plain, more) => {
+    const commands = [3, 4].map((level) => toCommand(message, 4, level) as Command);
+    expect(commands).toEqual([plain, [...plain, ...more]]);
+    expect(commands.map((command) => encodeCommand(command)[0])).toEqual([1, 4]);
+    expect(commands.map((command) => decodeCommand(encodeCommand(command)))).toEqual(commands);
+  });
+
+  test('an ordinary release has no further byte at cluster level 4', () => {
+    const [before, after] = [3, 4].map((level) => encodeCommand(toCommand(['release', 7, 3, 1, 2], 4, level) as Command));
+    expect(after).toEqual(before);
   });
 
   test('lock names and metadata with lone surrogates round-trip through the log, and stay distinct', () => {
@@ -187,8 +201,8 @@ describe('requests from the wire', () => {
     ],
     [
       'too many names',
-      ['acquire-all', 1, 1, 0, Array.from({ length: 65 }, (_, i) => `n${i}`), 0],
-      'LOCKD_INVALID: acquire-all takes 1 to 64',
+      ['acquire-all', 1, 1, 0, Array.from({ length: 1001 }, (_, i) => `n${i}`), 0],
+      'LOCKD_INVALID: acquire-all takes 1 to 1000',
     ],
     ['an overlong job key', ['complete', 1, 2, 0, 1, 'k'.repeat(513), 1], 'LOCKD_INVALID: the key of a once job'],
     ['an overlong `keep`', ['complete', 1, 2, 0, 1, 'k', 367 * 86_400_000], 'LOCKD_INVALID: a completion record'],
@@ -204,21 +218,10 @@ describe('requests from the wire', () => {
     ],
     ['a TTL below the minimum', ['open', 1, 'n', 10, 0, null], "LOCKD_INVALID: a session's ttl"],
     [
-      'a latch at cluster level 1',
-      ['acquire', 1, 1, 0, 'a', 0, null, { latch: 2 }],
-      'LOCKD_INVALID: a latch needs cluster level 2',
-    ],
-    [
-      'several permits at cluster level 1',
-      ['acquire', 1, 1, 0, 'a', 0, null, { permits: 3, count: 2 }],
-      'LOCKD_INVALID: several permits in one acquire need',
-    ],
-    [
       'more permits than the limit',
       ['acquire', 1, 1, 0, 'a', 0, null, { permits: 3, count: 4 }],
       'LOCKD_INVALID: cannot acquire 4 permits of a semaphore with a limit of 3',
     ],
-    ['an operation of a later cluster level', ['confirm', 1, 2, 0, 1], 'LOCKD_PROTOCOL: there is no operation'],
   ])('request validation rejects an invalid request (one with %s), and names the problem', (_, message, expected) => {
     expect(problem(message)).toContain(expected);
   });

@@ -119,7 +119,6 @@ export class Fleet {
         newClusterId: () => `cluster-${++this.#ids}`,
         failureDomain: host,
         minVoters: this.minVoters,
-        firstIndexMin: 1,
         pid: 1,
       },
       ...more,

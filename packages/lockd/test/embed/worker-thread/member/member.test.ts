@@ -13,7 +13,7 @@ import { Fleet } from './fleet.ts';
 test("a request to stop the old cluster's node does not stop the new cluster's node if the instance has switched in the meantime", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockd-member-'));
   const dialPeer = (): never => expect.unreachable('the node has no peers');
-  const node = { log, clock, random: () => 0, dialPeer, newClusterId: () => 'unused', firstIndexMin: 1, pid: 1 };
+  const node = { log, clock, random: () => 0, dialPeer, newClusterId: () => 'unused', pid: 1 };
   const store = new MemberDirectory(directory, clock);
   const member = new Member({ client: 'wss://127.0.0.1:1', store, node }, undefined);
   onTestFinished(async () => {

@@ -30,7 +30,7 @@ describe('the members of a healthy embedded cluster', () => {
   ])('%s', async (_, host, client, dials) => {
     const fleet = new Fleet();
     await fleet.cluster('a');
-    await fleet.start(host, {}, { client, clusterLevel: 1 });
+    await fleet.start(host, {}, { client, clusterLevel: 3 });
     await fleet.time.pass(12_000);
     const dial = vi.spyOn(fleet.internet, 'dial');
     await fleet.time.pass(20_000);
@@ -155,7 +155,7 @@ describe('a resting member reacts within 250 ms', () => {
   test('to the failure of its node, which it starts again on the same data after 5 s', async () => {
     const { fleet, a, follow } = await resting();
     a.volume.member?.disk.failNext('batch');
-    const request = { name: 'x', client: clientOf('x'), level: 3, startedMs: 0 };
+    const request = { name: 'x', client: clientOf('x'), level: 4, startedMs: 0 };
     await fleet.ask('a', 'join', { clusterId: a.report().cluster?.id, ...request });
     await fleet.until(() => a.controller.service === undefined, 250);
     await fleet.time.pass(4700);
