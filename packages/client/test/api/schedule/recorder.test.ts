@@ -266,6 +266,13 @@ describe('the notes', () => {
     expect(await results(10)).toEqual([6000, undefined, undefined]);
   });
 
+  test('name maxHold as the error at the limit, although the function still runs', async () => {
+    const { world, schedule, notes } = await setUp({ releaseTimeout: '1m' });
+    schedule(DAILY, never, { maxHold: '1s' });
+    await world.advance(2100);
+    expect((await notes()).find((note) => note.type === 'exists')).toMatchObject({ attempt: 1, error: 'maxHold' });
+  });
+
   test('name a missed tick as failing', async () => {
     const { world, schedule, jump, notes, startMs } = await setUp();
     schedule(DAILY);
