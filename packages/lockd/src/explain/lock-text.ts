@@ -267,7 +267,7 @@ function needOf(
 function holderWaitsOf(info: NameInfo): string[] {
   const followed = linkOf(info);
   const shown = new Set([...info.holders.slice(0, HOLDERS_SHOWN), ...(followed?.holder ? [followed.holder] : [])]);
-  return [...shown].flatMap((holder) => {
+  const sentences = [...shown].flatMap((holder) => {
     const { waitsFor = [] } = holder;
     const who = info.holderCount === 1 ? `The holder of ${printable(info.name, 'name')}` : ownerText(holder);
     const wait = holder === followed?.holder ? followed.wait : waitsFor.find((each) => mayDelay(each, info.name));
@@ -276,12 +276,16 @@ function holderWaitsOf(info: NameInfo): string[] {
       const what = wait.latchCount === undefined ? name : `the latch ${name} to count ${wait.latchCount}`;
       return [`${who} is itself waiting for ${what}${wait.isCertain ? '' : ', possibly in an unrelated task'}.`];
     }
+    // The remaining waits are usually harmless, and one of several holders seldom blocks the lock alone.
+    if (info.holderCount > 1) return [];
     const standby = waitsFor.find(({ name }) => name !== info.name);
     if (standby !== undefined) return [`${who} also waits for ${printable(standby.name, 'name')} ${STANDBY}.`];
-    return info.holderCount === 1 && waitsFor.length > 0
+    return waitsFor.length > 0
       ? [`${who} also has a request in the queue, which is harmless unless the task that holds the lock made it.`]
       : [];
   });
+  // One session may hold several permits.
+  return [...new Set(sentences)];
 }
 
 function latchWaitersOf(

@@ -78,7 +78,8 @@ test.each([
   [{ code: 'EPIPE' }, /threw TypeError \(code EPIPE\) on web-1 .* onError.* runNow\(\)/],
   [{ error: undefined, code: '503' }, /threw an error \(code 503\) on/],
   [{ error: 'maxHold', code: 'LOCKD_LOST' }, /\), exceeded maxHold on/],
-  [{ error: undefined }, /^(?!.*onError).* failed on web-1 .* --fail-tick/],
+  [{ error: undefined }, /threw an error on web-1 .* reported the error to onError/],
+  [{ error: undefined, ms: undefined }, /failed on web-1 .* Unless the run was stopped with --fail-tick, .* onError/],
 ])('a failure with %j is explained as %s', (fields, text) => {
   expect(told(reportOf([...FAILED, errorNote(fields)]))).toMatch(text);
 });
@@ -117,7 +118,9 @@ test('--fail-tick is advised for a stuck run only while its start is recorded', 
 
 test('the restarts are named as the cause of a tick that never ends', () => {
   const starts = [70, 71, 72, 73].map((attempt) => keys.started(-99, `web-${attempt}`, attempt));
-  expect(told(reportOf(starts, 4))).toMatch(/after 72 attempts, the last on web-72 .* stuck: .* started 73 times/);
+  expect(told(reportOf(starts, 4))).toMatch(
+    /on web-73 \(pid 7\), after an attempt on web-72 \(pid 7\) and 71 earlier ones\..* stuck: .* started 73 times/,
+  );
 });
 
 test('the last error is explained during the next run, although its own records have expired', () => {

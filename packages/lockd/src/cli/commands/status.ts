@@ -79,6 +79,7 @@ export function describeStatus(status: ClusterStatus, usesPeers = false): string
             : 'The reachable nodes know of no leader. The unreachable nodes may have one.';
   const sentences = [
     verdict,
+    describeStalledQuorum(status),
     ...describeSlowness(status.nodes),
     // Embedded instances manage their members and report their own advice, so omit the advice for standalone nodes.
     ...(status.nodes.some(({ instance }) => instance)
@@ -89,10 +90,27 @@ export function describeStatus(status: ClusterStatus, usesPeers = false): string
   return `${[...table([HEADER, ...lines]), '', ...sentences.map((sentence) => printable(sentence)), ...describeUsage(status)].join('\n')}\n`;
 }
 
+/**
+ * The role of an unreachable node is unknown. To avoid a false alarm, it counts as a voter that works, or as a learner if
+ * the leader cannot reach it either.
+ */
+function describeStalledQuorum({ leader, nodes }: ClusterStatus): string | undefined {
+  const peers = nodes.find(({ name }) => name === leader)?.peers;
+  const voters = nodes.filter((node) => mayVote(node) && (node.reachable || peers?.includes(node.name) !== false));
+  const stalled = voters.filter(({ conditions }) => conditions?.some(({ code }) => code === 'disk-stalled'));
+  return leader !== null && stalled.length > 0 && stalled.length * 2 >= voters.length
+    ? `Locks cannot be granted: a quorum needs a log write that is stalled on ${listOf(stalled)}.`
+    : undefined;
+}
+
+function mayVote({ role }: StatusRow): boolean {
+  return role !== 'learner' && role !== 'client' && role !== 'joining';
+}
+
 /** Whether the unreachable nodes could have a leader. Reachable nodes without a vote are no evidence against that. */
 function mayHideQuorum({ nodes }: ClusterStatus): boolean {
   const missing = nodes.filter(({ reachable }) => !reachable).length;
-  const voting = nodes.filter(({ role }) => role !== null && !['learner', 'client', 'joining'].includes(role)).length;
+  const voting = nodes.filter((node) => node.role !== null && mayVote(node)).length;
   return missing > 0 && missing >= voting;
 }
 

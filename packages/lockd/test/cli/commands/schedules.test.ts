@@ -107,7 +107,7 @@ test('lockd release --force announces that a tick is resumed, and --fail-tick en
   });
   const why = (await lockd('why', 'runaway')).stdout;
   expect(why).toMatch(/listed as failed.* is in the break/s);
-  expect(why).not.toContain('onError');
+  expect(why).toContain('Unless the run was stopped with --fail-tick');
 });
 
 test.each([[['--json']], [['-o', 'json']]])('lockd schedules %j prints one schedule per line', async (flags) => {

@@ -9,6 +9,7 @@ import type { ClusterStatus, StatusRow } from '../../../src/cli/client/cluster-s
 import { describeStatus } from '../../../src/cli/commands/status.ts';
 import { main } from '../../../src/cli/main.ts';
 import { verdictOf } from '../../../src/dashboard/browser/health.ts';
+import { condition } from '../../../src/explain/conditions.ts';
 import { describeSlowness } from '../../../src/explain/slowness.ts';
 import { VERSION } from '../../../src/support/version.ts';
 import { TestNodes } from '../../support/nodes.ts';
@@ -92,3 +93,27 @@ test('lockd status shows dashes for a node that reports no latency measurements'
   const nodes = [{ name: 'n1', reachable: true, client: 'ws://a', ...unknown }] as unknown as StatusRow[];
   expect(describeStatus({ leader: 'n1', term: 1, clusterId: 'c', nodes })).toMatch(/ws:\/\/a +- +- +- +-\n/);
 });
+
+test.each([
+  ['leader stalled stalled', 'n2, n3'],
+  ['leader stalled down', 'n2'],
+  ['leader stalled follower', undefined],
+  ['leader stalled hidden', undefined],
+  ['leader stalled follower down', undefined],
+  ['leader stalled learner', 'n2'],
+])(
+  'lockd status reports that grants have stopped only if a quorum needs a stalled disk (nodes: %s)',
+  (kinds, names) => {
+    // Only the leader reaches a hidden node.
+    const peers = kinds.split(' ').flatMap((kind, at) => (kind === 'down' ? [] : `n${at + 1}`));
+    const nodes = kinds.split(' ').map((kind, at) => {
+      const reachable = kind !== 'down' && kind !== 'hidden';
+      const role = !reachable ? null : kind === 'stalled' ? 'follower' : kind;
+      const conditions = kind === 'stalled' ? [condition('disk-stalled', 'a log write is pending')] : [];
+      const unknown = { version: null, lag: null, syncMs: null, roundTripMs: null, roundTrips: null, reason: null };
+      return { name: `n${at + 1}`, client: 'ws://a', reachable, role, peers, conditions, ...unknown };
+    }) as unknown as StatusRow[];
+    const text = describeStatus({ leader: 'n1', term: 1, clusterId: 'c', nodes });
+    expect(/Locks cannot be granted: .* stalled on (.*)\./.exec(text)?.[1]).toBe(names);
+  },
+);

@@ -131,6 +131,22 @@ test('lockd why does not count waiting as a standby in a leader election as part
   expect(await whyOf('scheduler')).not.toContain('deadlock');
 });
 
+test('lockd why omits the standby waits of a semaphore’s holders, and names another wait once', async () => {
+  const { one, two, start, whyOf } = await setUp();
+  const permit = () => two.semaphore('exports', { limit: 3 }).withPermit(forever);
+  await start(
+    () => one.election('scheduler').run(forever),
+    () => two.election('scheduler').run(forever),
+    ...[permit, permit, permit],
+  );
+  expect(await whyOf('exports')).not.toContain('scheduler');
+  await start(
+    () => one.withLock('inventory', forever),
+    () => two.withLock('inventory', forever),
+  );
+  expect((await whyOf('exports')).match(/waiting for inventory/g)).toHaveLength(1);
+});
+
 test('lockd why names a wait of an independent task in one line, and neither follows it nor advises on it', async () => {
   const { one, two, start, whyOf } = await setUp();
   await start(

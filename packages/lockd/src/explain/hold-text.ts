@@ -1,0 +1,26 @@
+/** Describes past holds. The CLI and the dashboard share this wording, so it must run in a browser too. */
+import { type HoldCause, type PastHold, printable } from '@lockd/client/protocol';
+
+const CAUSES: Readonly<Record<HoldCause, string>> = {
+  released: 'released',
+  closed: 'released by closing the client',
+  cancelled: 'cancelled by its client',
+  upgraded: 'upgraded to exclusive',
+  downgraded: 'downgraded to shared',
+  deleted: 'lost: another client sent a Redis DEL',
+  'session-expired': 'lost: the session expired',
+  disconnected: 'lost: the client disconnected',
+  'session-ended': 'lost: an operator ended the session',
+  'lease-expired': 'lost: the lease expired',
+  'max-hold': 'lost: maxHold expired',
+  stolen: 'lost: taken by force',
+  forced: 'lost: the permit was revoked',
+};
+
+/** Describes how a hold ended, like `released` or `lost: maxHold expired`. */
+export function endingText({ cause, isKeyExpiry, isCrash, isOtherNameStolen }: PastHold): string {
+  if (isOtherNameStolen === true) return 'lost: another lock of the same request was taken by force';
+  if (isKeyExpiry === true) return 'the Redis key expired';
+  if (isCrash === true) return 'lost: the process crashed';
+  return Object.hasOwn(CAUSES, cause) ? CAUSES[cause] : printable(cause);
+}
