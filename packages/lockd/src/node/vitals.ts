@@ -46,10 +46,13 @@ export class Vitals {
     );
   }
 
-  status(members: readonly Member[]): Pick<NodeStatus, 'syncMs' | 'eventLoopDelayMs' | 'freeBytes' | 'memberViews'> {
+  status(
+    members: readonly Member[],
+  ): Pick<NodeStatus, 'syncMs' | 'eventLoopDelayMs' | 'freeBytes' | 'wallMs' | 'memberViews'> {
     return {
       ...this.latencies(),
       freeBytes: this.#dependencies.driver.freeBytes ?? null,
+      wallMs: this.#dependencies.clock.wallMs(),
       memberViews: members.map(({ name }) => this.#viewOf(name as NodeId)),
     };
   }

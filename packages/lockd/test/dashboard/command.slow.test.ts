@@ -71,9 +71,10 @@ describe.skipIf(LACKS_CHROMIUM)('lockd dashboard in Chromium', { timeout: 240_00
     command.child.kill('SIGTERM');
     expect(await command.ended()).toBe(0);
     await page.getByRole('alert').getByText('the lockd dashboard command cannot be reached').waitFor();
+    expect(await page.getByRole('alert').textContent()).toContain('start lockd dashboard again');
   });
 
-  test('lockd dashboard lists the embedded instances of a cluster with a shared secret, before lockd init and after the leader has left', async () => {
+  test('lockd dashboard lists the embedded instances and an earlier loss of a cluster with a shared secret, before lockd init and after the leader has left', async () => {
     const secret = 's'.repeat(32);
     const ports = [0, 1, 2, 3].map((offset) => port + offset);
     const peers = ports.map((each) => `127.0.0.1:${each}`).join(',');
@@ -96,6 +97,17 @@ describe.skipIf(LACKS_CHROMIUM)('lockd dashboard in Chromium', { timeout: 240_00
     await shows('follower', 'follower', 'leader', 'learner');
     await instances[0]?.withLock('invoice:7', () => {});
     await screenshot('command');
+
+    const lock = await (instances[1] as EmbeddedClient).acquire('payroll', { maxHold: 250 });
+    await until('the loss', () => lock.signal.aborted);
+    await page.clock.setSystemTime(Date.now() + 3 * 3_600_000);
+    await page.reload();
+    await page.locator('.card', { hasText: 'Latest losses' }).getByRole('link', { name: 'payroll' }).click();
+    await page.getByLabel('Why').getByText('lost: maxHold expired').waitFor();
+    await instances[1]?.acquire('payroll');
+    await page.getByLabel('Why').getByText('payroll is held').waitFor();
+    expect(await page.getByLabel('Why').textContent()).not.toMatch(/\d h\b/);
+    await page.getByRole('link', { name: 'Overview' }).click();
 
     const { node } = await (instances[0] as EmbeddedClient).cluster.status();
     const leaderUrl = node?.members.find(({ name }) => name === node.leader)?.client ?? '';

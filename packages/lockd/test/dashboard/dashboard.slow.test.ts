@@ -124,13 +124,17 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
 
   test('the dashboard’s lock page shows the holder, the wait queue and the history of a lock', async () => {
     const { page, screenshot, overflow } = await signIn('', 390);
-    await page.getByRole('link', { name: HOT }).click();
+    await page.getByRole('link', { name: HOT }).first().click();
     const why = await page.getByLabel('Why').textContent();
     expect(why).toMatch(/^stock:warehouse-7 is held .*by worker\.js on jobs-1.*200 requests are waiting/);
     expect(why).toMatch(/itself waiting for order:10007.*order:10007 is held .*by import\.js on batch-1/);
     await page.getByText('first 5 of 200').waitFor();
     await page.locator('.timeline').waitFor();
-    expect(await page.locator('[data-title=End]').allTextContents()).toEqual(['still held', 'stolen', 'released']);
+    expect(await page.locator('[data-title=End]').allTextContents()).toEqual([
+      'still held',
+      'lost: taken by force',
+      'released',
+    ]);
     expect(await page.locator('.timeline span:not(.gap)').count()).toBe(3);
     expect(await overflow()).toBe(0);
     await screenshot('lock');
@@ -149,8 +153,16 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await page.getByRole('link', { name: 'order:19999' }).waitFor();
     expect([await page.locator('tbody tr').count(), await overflow()]).toEqual([50, 0]);
     expect(await page.getByRole('button', { name: 'Next' }).isDisabled()).toBe(true);
+    await page.getByRole('link', { name: 'order:19999' }).click();
+    await page.getByLabel('Why').waitFor();
+    await page.goBack();
+    await page.getByText('page 2').waitFor();
+    await page.getByRole('link', { name: 'order:19999' }).waitFor();
     await page.getByRole('searchbox').fill('stock');
-    await page.getByRole('link', { name: HOT }).waitFor();
+    await page
+      .locator('.card', { hasText: /^Locks that contain/ })
+      .getByRole('link', { name: HOT })
+      .waitFor();
     await screenshot('locks');
   });
 
@@ -206,7 +218,9 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await page.getByRole('link', { name: 'Locks', exact: true }).click();
     await page.getByRole('link', { name: 'order:10049' }).scrollIntoViewIfNeeded();
     await cluster.stopNode(leader.name);
-    const notice = page.getByRole('alert').getByText(/^No leader: .* The data below is from \d\d:/);
+    const notice = page
+      .getByRole('alert')
+      .getByText(/^No leader: .* locks cannot be granted .* The data below is from \d\d:/);
     // The notice is in the viewport although the page is scrolled to its end.
     expect((await notice.boundingBox())?.y).toBeGreaterThan(0);
     expect((await notice.boundingBox())?.y).toBeLessThan(100);

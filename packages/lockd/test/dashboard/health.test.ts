@@ -11,6 +11,8 @@ const HEALTHY = { name: 'n1', role: 'follower', reason: null, leader: 'n2', memb
 const VIEW = { name: 'n3', isConnected: true, version: null, lag: null, roundTripMs: null };
 const STALLED = condition('disk-stalled', 'a log write is pending');
 const FULL = { name: 'n3', role: 'follower', reason: 'the disk is full' } as const;
+const followersWith = (problem: typeof STALLED) =>
+  ['n2', 'n3'].map((name) => ({ ...VIEW, name, conditions: [problem] }));
 
 test.each<[string, Partial<DashboardStatus>, string, string]>([
   ['all voters are reachable', {}, 'Healthy', 'tolerates the failure of 1 of its 3 voters'],
@@ -55,6 +57,24 @@ test.each<[string, Partial<DashboardStatus>, string, string]>([
     { leader: 'n1', conditions: [STALLED], peers: ['n2'] },
     'Refusing locks',
     'n1 cannot reach n3',
+  ],
+  [
+    'both followers have a stalled disk',
+    { leader: 'n1', memberViews: followersWith(STALLED) },
+    'Refusing locks',
+    'n1 is the leader. Locks cannot be granted: 1 of 3 voters can write the log, and a quorum needs 2.',
+  ],
+  [
+    'a follower with a stalled disk, which cannot reach another voter',
+    { conditions: [STALLED], peers: ['n2'] },
+    'Refusing locks',
+    'Locks cannot be granted, unless n2 reaches more voters',
+  ],
+  [
+    'both followers have a full disk, and still acknowledge entries',
+    { leader: 'n1', memberViews: followersWith(condition('disk-full', 'no space')) },
+    'Degraded',
+    'Any further failure',
   ],
   ['a member without a list of conditions', { conditions: [], memberViews: [VIEW] }, 'Healthy', 'tolerates'],
   [

@@ -111,7 +111,7 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     await record(MARKUP, ...daily.run(0, undefined, '<img>'), daily.exists(1, { pattern: '<img>' }));
     await page.getByRole('link', { name: MARKUP }).waitFor();
     expect(await page.locator('img').count()).toBe(0);
-    for (const width of [340, 390, 800, 1200]) {
+    for (const width of [320, 390, 800, 1200]) {
       await page.setViewportSize({ width, height: 800 });
       expect(await overflow()).toBe(0);
     }
@@ -119,6 +119,8 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     await expect.poll(rows).toEqual(['overdue', 'billing/reminders']);
     await page.getByRole('searchbox').fill('');
     await page.getByRole('button', { name: '1 stuck' }).click();
+    await expect.poll(rows).toEqual(['stuck', 'billing/sync-ledger']);
+    await page.reload();
     await expect.poll(rows).toEqual(['stuck', 'billing/sync-ledger']);
     await page.getByRole('link', { name: 'billing/sync-ledger' }).click();
     await page.getByText('It is stuck').waitFor();

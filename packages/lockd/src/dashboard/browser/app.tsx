@@ -1,16 +1,18 @@
 import { type NodeStatus, printable } from '@lockd/client/protocol';
-import type { JSX } from 'preact';
+import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { MAX_SPAN_MS } from './chart.tsx';
-import { connection, type RequestError } from './connection.ts';
+import { clusterNowMs, withClockSync } from './cluster-time.ts';
+import { connection, IS_FROM_COMMAND, type RequestError } from './connection.ts';
 import { type Sample, verdictOf } from './health.ts';
 import { LockView } from './lock-view.tsx';
 import { LocksView } from './locks-view.tsx';
 import { Login } from './login.tsx';
+import { FoundLosses } from './losses.tsx';
 import { Overview } from './overview.tsx';
 import { Badge, clockText, Logo } from './parts.tsx';
 import { type Polled, ReportFreshness, usePoll } from './polling.ts';
-import { linkTo, type Route, useRoute } from './route.ts';
+import { linkTo, optionsWith, type Route, useRoute } from './route.ts';
 import { FoundSchedules, ProblemCount, ProblemNotice, SchedulesView, useProblemCount } from './schedules-view.tsx';
 import { SessionsView } from './sessions-view.tsx';
 
@@ -43,7 +45,8 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
   const tab = route.view !== 'lock' ? route.view : isSchedule ? 'schedules' : 'locks';
   const notice = noticeOf(polled, view);
   const problems = useProblemCount();
-  const headline = error === undefined ? status && printable(verdictOf(status).headline) : 'Disconnected';
+  const verdict = status && verdictOf(status);
+  const headline = error === undefined ? verdict && printable(verdict.headline) : 'Disconnected';
   useEffect(() => {
     document.title = headline === undefined ? 'lockd' : `${headline} · lockd`;
     return () => {
@@ -93,19 +96,27 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
         )}
         {notice && (
           <p class="notice bad" role="alert">
-            <strong>{notice.title}</strong> {notice.text}
+            <strong>{notice.title}</strong> {notice.text} {error && <Elsewhere status={status} error={error} />}
+          </p>
+        )}
+        {error === undefined && status?.leader !== null && verdict?.tone === 'bad' && route.view !== 'overview' && (
+          <p class="notice bad" role="alert">
+            <strong>{headline}.</strong> <a href={linkTo('overview')}>Show why</a>
           </p>
         )}
       </header>
       <main>
         <ReportFreshness.Provider value={setView}>
           {route.view === 'overview' && <ProblemNotice count={problems} />}
-          {route.view === 'overview' && status && <Overview status={status} samples={samples} />}
+          {route.view === 'overview' && status && (
+            <Overview status={status} samples={samples} isLive={error === undefined} />
+          )}
           {route.view === 'locks' && route.text !== '' && <FoundSchedules text={route.text} />}
-          {route.view === 'locks' && <LocksView text={route.text} />}
+          {route.view === 'locks' && <LocksView route={route} />}
+          {route.view === 'locks' && route.text !== '' && <FoundLosses text={route.text} />}
           {route.view === 'lock' && <LockView key={route.text} name={route.text} onLoaded={setIsSchedule} />}
-          {route.view === 'schedules' && <SchedulesView text={route.text} />}
-          {route.view === 'sessions' && <SessionsView />}
+          {route.view === 'schedules' && <SchedulesView route={route} />}
+          {route.view === 'sessions' && <SessionsView route={route} />}
         </ReportFreshness.Provider>
       </main>
     </div>
@@ -127,13 +138,13 @@ function scopeText({ name, prefixes, prefixCount }: NonNullable<NodeStatus['cred
 function useStatus(): { readonly polled: Polled<NodeStatus>; readonly samples: readonly Sample[] } {
   const samples = useRef<readonly Sample[]>([]);
   const record = (status: NodeStatus | undefined): void => {
-    const atMs = Date.now();
+    const atMs = clusterNowMs();
     samples.current = [...samples.current.filter((each) => each.atMs > atMs - MAX_SPAN_MS), { atMs, status }];
   };
   const load = async (): Promise<NodeStatus> => {
     let status: NodeStatus | undefined;
     try {
-      status = await connection.request<NodeStatus>((id) => ['status', id]);
+      status = await withClockSync(() => connection.request<NodeStatus>((id) => ['status', id]));
       return status;
     } finally {
       record(status);
@@ -150,9 +161,46 @@ function noticeOf(node: Polled<NodeStatus>, view: Polled<unknown>): { title: str
     return { title: 'Disconnected:', text: `${node.error.message}. Reconnecting.${asOf(node)}` };
   if (node.data?.leader === null) {
     const age = view.error === undefined ? ' The data below may be out of date.' : asOf(view);
-    return { title: 'No leader:', text: `${printable(node.data.name, 'name')} cannot read the current state.${age}` };
+    const effect = 'Unless other nodes have a leader, locks cannot be granted or renewed.';
+    return {
+      title: 'No leader:',
+      text: `${printable(node.data.name, 'name')} cannot read the current state. ${effect}${age}`,
+    };
   }
   return view.error && { title: 'Not updating:', text: `${view.error.message}.${asOf(view)}` };
+}
+
+interface ElsewhereProps {
+  /** The last status that has arrived. */
+  readonly status: NodeStatus | undefined;
+  readonly error: RequestError;
+}
+
+/** Names the other ways to see the cluster, for when the page's server does not respond. */
+function Elsewhere({ status, error }: ElsewhereProps): JSX.Element | null {
+  if (IS_FROM_COMMAND)
+    // An error with a code comes from the command, which has tried every node.
+    return error.code !== undefined ? null : (
+      <>
+        If it has stopped, start <code>lockd dashboard</code> again.
+      </>
+    );
+  const links = (status?.members ?? []).flatMap(({ name, client }): ComponentChildren[] =>
+    name === status?.name || client === null || !/^wss?:\/\//.test(client)
+      ? []
+      : [
+          <a key={name} href={`${client.replace('ws', 'http')}${location.hash}`} rel="noreferrer">
+            {printable(name, 'name')}
+          </a>,
+          ', ',
+        ],
+  );
+  return (
+    <>
+      {links.length > 0 ? ['Open this page on ', ...links, 'or run'] : 'Run'} <code>lockd dashboard</code>, which tries
+      every node.
+    </>
+  );
 }
 
 function Search({ route }: { readonly route: Route }): JSX.Element {
@@ -168,7 +216,7 @@ function Search({ route }: { readonly route: Route }): JSX.Element {
   }, [searched, route.view]);
   const search = (text: string): void => {
     // Replace the URL while the user types, so that the whole search is one entry in the browser's history.
-    if (route.view === view) location.replace(linkTo(view, text));
+    if (route.view === view) location.replace(linkTo(view, text, optionsWith(route, { after: [] })));
     else location.assign(linkTo(view, text));
   };
   return (

@@ -9,30 +9,32 @@ import {
   printable,
 } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
+import { endingText } from '../../explain/hold-text.ts';
 import { ownerParts } from '../../explain/owner-text.ts';
 import { preciseDurationText } from '../../support/duration-text.ts';
+import { clusterNowMs } from './cluster-time.ts';
 import { connection } from './connection.ts';
-import { Badge, Card, type Column, clockText, countText, LockLink, Missing, Table, type Tone, Who } from './parts.tsx';
+import { Badge, Card, type Column, clockText, countText, Missing, Table, type Tone, Who } from './parts.tsx';
 import { usePoll } from './polling.ts';
 
 const HOLDS_SHOWN = 50;
-const LOSSES_SHOWN = 10;
-const HOUR_MS = 3_600_000;
 /**
  * Maximum number of rows in the timeline. Holders that overlap in time, as in a semaphore, are drawn in separate rows.
  */
 const MAX_LANES = 6;
 /** The history is polled seldom, because each request reads files on all nodes. */
-const POLL_INTERVAL_MS = 10_000;
+export const HISTORY_POLL_MS = 10_000;
 
 type Hold = HoldInfo & Partial<PastHold>;
 
+export const HOLDER: Column<Hold> = {
+  title: 'Holder',
+  cell: (hold) => <Who owner={hold} isBrief more={notesOf(hold)} />,
+};
+
 const COLUMNS: readonly Column<Hold>[] = [
-  {
-    title: 'Holder',
-    cell: (hold) => <Who owner={hold} isBrief more={notesOf(hold)} />,
-  },
+  HOLDER,
   {
     title: 'From',
     kind: 'short',
@@ -41,18 +43,29 @@ const COLUMNS: readonly Column<Hold>[] = [
   {
     title: 'Held for',
     kind: 'number',
-    cell: ({ since, until = Date.now() }) => preciseDurationText(Math.max(0, until - since)),
+    cell: ({ since, until = clusterNowMs() }) => preciseDurationText(Math.max(0, until - since)),
   },
-  { title: 'End', kind: 'short', cell: (hold) => <Badge tone={toneOf(hold)}>{endOf(hold)}</Badge> },
+  { title: 'End', cell: (hold) => <EndBadge hold={hold} /> },
 ];
 
-function endOf({ cause, isKeyExpiry }: Hold): string {
-  if (isKeyExpiry === true) return 'key expired';
-  return cause === undefined ? 'still held' : printable(cause.replace('-', ' '));
+function endOf(hold: Hold): string {
+  return hold.cause === undefined ? 'still held' : endingText(hold as PastHold);
 }
 
-function toneOf({ cause, isKeyExpiry }: Hold): Tone {
-  return cause === undefined ? 'info' : isLossCause(cause) && isKeyExpiry !== true ? 'bad' : 'good';
+function isLoss({ cause, isKeyExpiry }: Hold): boolean {
+  return cause !== undefined && isLossCause(cause) && isKeyExpiry !== true;
+}
+
+function toneOf(hold: Hold): Tone {
+  return hold.cause === undefined ? 'info' : isLoss(hold) ? 'bad' : 'good';
+}
+
+export function EndBadge({ hold }: { readonly hold: Hold }): JSX.Element {
+  return (
+    <span class="ending">
+      <Badge tone={toneOf(hold)}>{endOf(hold)}</Badge>
+    </span>
+  );
 }
 
 function notesOf({ waiters = 0, takenBy, forcedBy, mode, permits }: Hold): string[] {
@@ -64,15 +77,25 @@ function notesOf({ waiters = 0, takenBy, forcedBy, mode, permits }: Hold): strin
   ];
 }
 
+interface HistoryProps {
+  readonly name: string;
+  /** Receives the latest recorded hold if it was lost, and otherwise undefined. */
+  readonly onLatestLoss: (hold: PastHold | undefined) => void;
+}
+
 /** Shows the past and current holders of a lock, as a timeline and as a table. */
-export function History({ name }: { readonly name: string }): JSX.Element {
+export function History({ name, onLatestLoss }: HistoryProps): JSX.Element {
   const [until, setUntil] = useState<number | null>(null);
   const polled = usePoll(
     String(until),
     () => connection.request<LockHistory>((id) => ['history', id, canonicalName(name), null, until, HOLDS_SHOWN]),
-    { intervalMs: POLL_INTERVAL_MS },
+    { intervalMs: HISTORY_POLL_MS },
   );
   const { data, atMs = 0, error } = polled;
+  useEffect(() => {
+    const latest = data?.current.length === 0 ? data.holds[0] : undefined;
+    if (until === null) onLatestLoss(latest && isLoss(latest) ? latest : undefined);
+  }, [data]);
   const picker = (
     <label class="row">
       <small>Up to</small>
@@ -116,39 +139,6 @@ export function History({ name }: { readonly name: string }): JSX.Element {
         keyOf={({ session, handle, token, mode }) => `${session}/${handle}/${token}/${mode}`}
         empty="No holds are recorded."
       />
-    </Card>
-  );
-}
-
-/** Lists the latest lost locks that the credential may see. */
-export function LostLocks(): JSX.Element {
-  const polled = usePoll(
-    '',
-    () =>
-      connection.request<LockHistory>((id) => [
-        'search-history',
-        id,
-        '',
-        Date.now() - HOUR_MS,
-        null,
-        LOSSES_SHOWN,
-        true,
-        true,
-      ]),
-    { intervalMs: POLL_INTERVAL_MS },
-  );
-  return (
-    <Card title="Latest losses" aside={<small>for all, run lockd history --prefix --lost</small>}>
-      {polled.data === undefined ? (
-        <Missing polled={polled} />
-      ) : (
-        <Table<Hold>
-          rows={polled.data.holds}
-          columns={[{ title: 'Lock', cell: ({ name = '' }) => <LockLink name={name} /> }, ...COLUMNS]}
-          keyOf={({ name, session, handle, token }) => `${session}/${handle}/${token}/${name}`}
-          empty="No loss that you may see is recorded for the last hour."
-        />
-      )}
     </Card>
   );
 }

@@ -1,12 +1,15 @@
-import { canonicalName, type HolderInfo, type NameInfo, printable } from '@lockd/client/protocol';
+import { canonicalName, type HolderInfo, type NameInfo, type PastHold, printable } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { endingText } from '../../explain/hold-text.ts';
 import { explainLimiter } from '../../explain/limiter-text.ts';
 import { chainFrom, explain } from '../../explain/lock-text.ts';
+import { ownerText } from '../../explain/owner-text.ts';
 import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
 import { explainSchedule } from '../../explain/schedule-text.ts';
+import { clusterNowMs } from './cluster-time.ts';
 import { connection } from './connection.ts';
-import { History } from './history.tsx';
+import { EndBadge, History } from './history.tsx';
 import { KindBadge } from './locks-view.tsx';
 import {
   ageText,
@@ -28,7 +31,7 @@ import { loadRow, ScheduleSummary } from './schedules-view.tsx';
 /** Number of rows that a list shows until the user expands it. */
 const FIRST_ROWS = 5;
 
-const STATE_TONES = { held: 'info', reserved: 'warn', awaited: 'warn', free: 'good' } as const;
+const STATE_TONES = { held: 'info', reserved: 'warn', awaited: 'warn', free: 'plain' } as const;
 
 type Waiter = NameInfo['waiters'][number];
 
@@ -70,7 +73,7 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
   });
   const { names: chain = [], isDeadlock = false, rate, listed } = polled.data ?? {};
   const [info, ...blockers] = chain;
-  const nowMs = Date.now();
+  const nowMs = clusterNowMs();
   const schedule = info && scheduleOf(info, nowMs);
   const row = listed ?? (schedule?.isForgotten === false ? rowOf(name, schedule, nowMs) : undefined);
   const lastSuccess = row?.lastSuccess ?? null;
@@ -82,6 +85,16 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
   useEffect(() => onLoaded(isSchedule), [isSchedule]);
   // The lock of a schedule is free between its runs, whether they succeed or fail.
   const showsLock = info !== undefined && !(isSchedule && stateOf(info) === 'free');
+  const [latestLoss, setLatestLoss] = useState<PastHold>();
+  const loss = showsLock && stateOf(info) !== 'held' ? latestLoss : undefined;
+  const sentences = [
+    ...runs,
+    ...explainLimiter(info, rate),
+    ...(showsLock ? explain(chain, nowMs, isDeadlock) : []),
+    ...(loss
+      ? [`Its latest recorded hold, by ${ownerText(loss)}, ended at ${clockText(loss.until)} (${endingText(loss)}).`]
+      : []),
+  ];
   return (
     <>
       <section class="card data">
@@ -91,6 +104,7 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
               <Name name={name} />
             </h1>
             {showsLock && <Badge tone={STATE_TONES[stateOf(info)]}>{stateOf(info)}</Badge>}
+            {loss && <EndBadge hold={loss} />}
             {info && <KindBadge info={info} />}
             {schedule && <ScheduleBadge schedule={schedule} />}
             {isDeadlock && <Badge tone="bad">deadlock</Badge>}
@@ -100,11 +114,9 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
           <Missing polled={polled} />
         ) : (
           <ul class="why" aria-label="Why">
-            {[...runs, ...explainLimiter(info, rate), ...(showsLock ? explain(chain, nowMs, isDeadlock) : [])].map(
-              (sentence, at) => (
-                <li key={at}>{withSoftDetails(printable(sentence))}</li>
-              ),
-            )}
+            {sentences.map((sentence, at) => (
+              <li key={at}>{withSoftDetails(printable(sentence))}</li>
+            ))}
           </ul>
         )}
         {blockers.length > 0 && (
@@ -120,7 +132,7 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
       {schedule && <Ticks schedule={schedule} marks={row?.ticks ?? []} />}
       {info && <Requests title="Holders" rows={info.holders} total={info.holderCount} columns={HOLDERS} />}
       {info && <Requests title="Queue" rows={info.waiters} total={info.waiterCount} columns={WAITERS} />}
-      <History name={name} />
+      <History name={name} onLatestLoss={setLatestLoss} />
     </>
   );
 }

@@ -4,7 +4,6 @@ import {
   type Member,
   type NodeStatus,
   printable,
-  type StandbyRow,
   type TopFigure,
   type TopOrder,
   type TopReport,
@@ -17,8 +16,8 @@ import { durationText, latencyText, preciseDurationText } from '../../support/du
 import { type DashboardStatus, type NodeSummary } from '../dashboard-status.ts';
 import { Chart, type Point } from './chart.tsx';
 import { connection, IS_FROM_COMMAND } from './connection.ts';
-import { disksIn, isReachable, type Sample, troubleIn, type Verdict, verdictOf } from './health.ts';
-import { LostLocks } from './history.tsx';
+import { disksIn, isReachable, lossesIn, type Sample, type Verdict, verdictOf } from './health.ts';
+import { LatestLosses } from './losses.tsx';
 import { ageText, Badge, Card, type Column, countText, LockLink, Missing, Name, Table } from './parts.tsx';
 import { useViewData } from './polling.ts';
 import { RefusalsChart } from './refusals-chart.tsx';
@@ -30,16 +29,18 @@ const ICONS = { good: 'M4 13l5 5L20 7', warn: 'M12 4v10m0 6v.01', bad: 'M6 6l12 
 interface OverviewProps {
   readonly status: DashboardStatus;
   readonly samples: readonly Sample[];
+  /** False if the node no longer responds, so that `status` is old. */
+  readonly isLive: boolean;
 }
 
-export function Overview({ status, samples }: OverviewProps): JSX.Element {
+export function Overview({ status, samples, isLive }: OverviewProps): JSX.Element {
   const points = (valueOf: (now: NodeStatus) => number | null | undefined): Point[] =>
     samples.map((each) => ({ atMs: each.atMs, value: (each.status && valueOf(each.status)) ?? undefined }));
   const [slowest, next] = disksIn(status);
   const diskTitle = slowest && next ? `Disk write (slowest: ${printable(slowest.name, 'name')})` : 'Disk write';
   return (
     <>
-      <Health status={status} />
+      <Health status={status} isLive={isLive} />
       <div class="charts data">
         <Chart title="Locks held" points={points(({ held }) => held)} format={countText} />
         <Chart title="Waiting" points={points(({ waiting }) => waiting)} format={countText} />
@@ -47,8 +48,8 @@ export function Overview({ status, samples }: OverviewProps): JSX.Element {
         <Chart title={diskTitle} points={points((each) => disksIn(each)[0]?.syncMs)} format={latencyText} />
       </div>
       <RefusalsChart samples={samples} />
-      {troubleIn(samples).some(({ lost }) => lost > 0) && <LostLocks />}
       <Contention />
+      <LatestLosses lostCount={lossesIn(status)} />
       {status.usage !== undefined && <Usage usage={status.usage} />}
     </>
   );
@@ -86,8 +87,11 @@ function commandRates(samples: readonly Sample[]): Point[] {
   });
 }
 
-function Health({ status }: { readonly status: DashboardStatus }): JSX.Element {
-  const { tone, headline, sentences } = verdictOf(status);
+function Health({ status, isLive }: Omit<OverviewProps, 'samples'>): JSX.Element {
+  const last = verdictOf(status);
+  const { tone, headline, sentences }: Verdict = isLive
+    ? last
+    : { tone: 'warn', headline: 'Health unknown', sentences: [`Last known: ${last.headline}.`, ...last.sentences] };
   const nodes = [status, ...(status.others ?? [])];
   const members = status.members.map((member) => ({ member, own: nodes.find(({ name }) => name === member.name) }));
   const nonMembers = nodes.filter((node) => IS_FROM_COMMAND && !members.some(({ own }) => own === node));
@@ -181,22 +185,33 @@ function Contention(): JSX.Element {
   const isShown = ({ waitMs, waiting, busy }: TopRow): boolean => order === 'grants' || waitMs + waiting + busy > 0;
   const data = polled.data && {
     ...polled.data,
-    names: polled.data.names.filter(isShown),
+    names: lockRowsOf(polled.data, order).filter(isShown),
     prefixes: polled.data.prefixes.filter(isShown),
   };
   const weightOf = ({ waitMs, grants }: TopRow): number => (order === 'wait' ? waitMs : grants);
   const meter = (row: TopRow, rows: readonly TopRow[]): JSX.Element => (
     <div class="meter" style={{ width: `${(100 * weightOf(row)) / Math.max(1, ...rows.map(weightOf))}%` }} />
   );
-  const waited: Column<TopRow> = {
+  const waited: Column<LockRow> = {
     title: 'Total wait',
     kind: 'number',
     cell: (row) => figureText(row, 'waitMs'),
   };
-  const grants: Column<TopRow> = { title: 'Grants', kind: 'number', cell: (row) => figureText(row, 'grants') };
-  const refused: Column<TopRow> = { title: 'Refused', kind: 'number', cell: (row) => figureText(row, 'busy') };
-  const names: readonly Column<TopRow>[] = [
-    { title: 'Lock', cell: (row) => [<LockLink key="link" name={row.name} />, meter(row, data?.names ?? [])] },
+  const grants: Column<LockRow> = { title: 'Grants', kind: 'number', cell: (row) => figureText(row, 'grants') };
+  const refused: Column<LockRow> = { title: 'Refused', kind: 'number', cell: (row) => figureText(row, 'busy') };
+  const names: readonly Column<LockRow>[] = [
+    {
+      title: 'Lock',
+      cell: (row) => (
+        <>
+          <div class="row">
+            <LockLink name={row.name} />
+            {row.untimed !== undefined && <small>{countText(row.untimed)} waiting without a timeout</small>}
+          </div>
+          {meter(row, data?.names ?? [])}
+        </>
+      ),
+    },
     {
       title: 'Holder',
       cell: ({ holder }) => holder && <Holder holder={holder} />,
@@ -255,22 +270,36 @@ function Contention(): JSX.Element {
           />
         )}
       </Card>
-      {data?.standbys !== undefined && data.standbys.length > 0 && (
-        <Card title="Standbys" aside={<small>candidates in elections, and other waits without a timeout</small>}>
-          <Table rows={data.standbys} columns={STANDBYS} keyOf={({ name }) => name} empty="" />
-        </Card>
-      )}
     </div>
   );
 }
 
-const STANDBYS: readonly Column<StandbyRow>[] = [
-  { title: 'Lock', cell: ({ name }) => <LockLink name={name} /> },
-  { title: 'Holder', cell: ({ holder }) => holder && <Holder holder={holder} /> },
-  { title: 'Standbys', kind: 'number', cell: ({ waiting }) => countText(waiting) },
-];
+interface LockRow extends TopRow {
+  /** The part of `waiting` that has no timeout. The node does not measure how long those requests wait. */
+  readonly untimed?: number;
+  /** Set if the report has no other figures for this lock. */
+  readonly hasOnlyQueue?: true;
+}
 
-function figureText(row: TopRow, figure: TopFigure): string {
+/**
+ * Adds the waiters without a timeout, which the report lists apart. They may be candidates in an election, but also
+ * deploys that queue behind a stuck one.
+ */
+function lockRowsOf({ names, standbys = [] }: TopReport, order: TopOrder): LockRow[] {
+  const rows = new Map<string, LockRow>(names.map((row) => [row.name, row]));
+  for (const standby of standbys) {
+    const { name, waiting: untimed } = standby;
+    const row = rows.get(name);
+    if (row !== undefined) rows.set(name, { ...standby, ...row, waiting: row.waiting + untimed, untimed });
+    else if (order === 'wait')
+      rows.set(name, { ...standby, waitMs: 0, grants: 0, busy: 0, untimed, hasOnlyQueue: true });
+  }
+  return [...rows.values()];
+}
+
+function figureText(row: LockRow, figure: TopFigure): string {
+  const isUnknown = figure === 'waitMs' ? row.untimed !== undefined && row.waitMs === 0 : row.hasOnlyQueue === true;
+  if (isUnknown && figure !== 'waiting') return '–';
   const text = figure === 'waitMs' ? preciseDurationText(row.waitMs) : countText(row[figure]);
   return row.estimates?.includes(figure) === true ? `~${text}` : text;
 }

@@ -6,6 +6,7 @@ import { type Owner, printable } from '@lockd/client/protocol';
 import type { ComponentChildren, JSX } from 'preact';
 import { ownerParts } from '../../explain/owner-text.ts';
 import { elapsedText } from '../../support/duration-text.ts';
+import { clusterNowMs } from './cluster-time.ts';
 import type { Polled } from './polling.ts';
 import { linkTo } from './route.ts';
 
@@ -14,13 +15,13 @@ export function countText(count: number): string {
 }
 
 export function ageText(since: number | undefined): string {
-  return since === undefined ? '' : elapsedText(since, Date.now());
+  return since === undefined ? '' : elapsedText(since, clusterNowMs());
 }
 
 /** The local time, with the date unless that is today. */
 export function clockText(wallMs: number): string {
   const time = new Date(wallMs);
-  const isToday = time.toDateString() === new Date().toDateString();
+  const isToday = time.toDateString() === new Date(clusterNowMs()).toDateString();
   const day = isToday ? '' : `${time.toLocaleDateString('en-US', { month: 'short', day: 'numeric' })}, `;
   return `${day}${time.toLocaleTimeString('en-GB')}`;
 }

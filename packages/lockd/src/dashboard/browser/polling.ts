@@ -1,5 +1,6 @@
 import { type Context, createContext } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
+import { clusterNowMs } from './cluster-time.ts';
 import type { RequestError } from './connection.ts';
 
 const POLL_INTERVAL_MS = 2000;
@@ -37,7 +38,7 @@ export function usePoll<Data>(
       if (isLoading || (document.hidden && !isAlways)) return;
       isLoading = true;
       try {
-        latest = { data: await load(), atMs: Date.now() };
+        latest = { data: await load(), atMs: clusterNowMs() };
       } catch (error) {
         latest = { ...latest, error: error as RequestError };
       }
