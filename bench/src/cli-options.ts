@@ -29,6 +29,10 @@ export function wholeNumbers(text: string): readonly number[] {
   return values;
 }
 
+export function counts(text: string): readonly number[] {
+  return text.split(',').map(count);
+}
+
 export function names(text: string): readonly string[] {
   return text.split(',').map((name) => name.trim().toLowerCase());
 }

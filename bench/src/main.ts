@@ -1,9 +1,10 @@
 #!/usr/bin/env node
 import { Command, Option } from 'commander';
-import { count, names, positiveNumber, wholeNumber, wholeNumbers } from './cli-options.ts';
+import { count, counts, names, positiveNumber, wholeNumber, wholeNumbers } from './cli-options.ts';
 import { type CompareOptions, compare } from './compare.ts';
 import { type CommonOptions, runReport } from './run-report.ts';
 import { runAgainst } from './scenarios/against.ts';
+import { CALL_SYSTEMS, type CallsOptions, runCalls } from './scenarios/calls.ts';
 import { type ContentionOptions, runContention } from './scenarios/contention.ts';
 import type { Timing } from './scenarios/context.ts';
 import { type CostOptions, runCost } from './scenarios/cost.ts';
@@ -87,11 +88,11 @@ function withTiming(command: Command, seconds = 4): Command {
 }
 
 /** Adds the options of benchmarks that compare several locking APIs in interleaved rounds. */
-function withRounds(command: Command, workers: string): Command {
+function withRounds(command: Command, workers: string, { repeats = 5, seconds = 2, warmUp = 0.75 } = {}): Command {
   return withCommon(command)
-    .option('--repeats <n>', 'rounds; the median is shown', wholeNumber, 5)
-    .option('--seconds <s>', 'measured time of each call in each round', positiveNumber, 2)
-    .option('--warm-up <s>', 'load before the measured time', positiveNumber, 0.75)
+    .option('--repeats <n>', 'rounds; the median is shown', wholeNumber, repeats)
+    .option('--seconds <s>', 'measured time of each call in each round', positiveNumber, seconds)
+    .option('--warm-up <s>', 'load before the measured time', positiveNumber, warmUp)
     .option('--workers <list>', 'concurrent workers', wholeNumbers, wholeNumbers(workers));
 }
 
@@ -250,6 +251,21 @@ withRounds(program.command('with-lock'), '1,16,256')
     if (roundTripMs === undefined || syncMs === undefined || chosen.quietMs === 0)
       return program.error('--round-trip and --sync need each other, and --quiet-seconds above 0');
     return runReport(options, (context) => runWithLockInCloud(context, { ...chosen, roundTripMs, syncMs }));
+  });
+
+withRounds(program.command('calls'), '1,64', { repeats: 3, seconds: 0.3, warmUp: 0.05 })
+  .description('every call through the SDK, the Redis adapter, HTTP, the fence and the CLI, as a share of withLock')
+  .option('--only <list>', 'withLock, and the calls whose name contains one of these texts', (text: string) =>
+    text.split(','),
+  )
+  .option('--systems <list>', 'which clusters', names, CALL_SYSTEMS)
+  .option('--held <list>', 'sizes of the lock table, in locks that are held meanwhile', counts, [0, 100_000])
+  .option('--node-options <flags>', 'Node.js flags for the standalone nodes, such as "--cpu-prof --cpu-prof-dir=DIR"')
+  .option('--load-node-options <flags>', 'Node.js flags for the calling process and for embedded instances')
+  .action(async (options: RoundsOptions & Omit<CallsOptions, keyof Timing>) => {
+    if (!options.systems.every((name) => CALL_SYSTEMS.includes(name)))
+      program.error(`--systems takes ${CALL_SYSTEMS.join(' and ')}`);
+    await runReport(options, (context) => runCalls(context, { ...options, ...timingOf(options) }));
   });
 
 withCommon(program.command('contention'))

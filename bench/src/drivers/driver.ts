@@ -1,4 +1,4 @@
-import type { ConnectOptions as ClientOptions } from '@lockd/client';
+import type { ConnectOptions as ClientOptions, LockClient } from '@lockd/client';
 import type { EmbedOptions } from 'lockd';
 
 /** Selects a lock service driver and its endpoints. The benchmark sends this object to the load generator's process. */
@@ -69,6 +69,8 @@ export interface LockDriver<Handle = unknown> {
  * `cycles` and `watch-gaps` support such drivers.
  */
 export interface SectionDriver {
+  /** The client, if the driver calls lockd's `withLock`. */
+  readonly locks?: LockClient;
   run(worker: number, name: string, body?: () => Promise<void>): Promise<void>;
   close(): Promise<void>;
 }

@@ -29,7 +29,11 @@ export async function connectEmbedded(spec: DriverSpec, options: ConnectOptions)
 }
 
 function withLockOf(client: LockClient): SectionDriver {
-  return { run: (_worker, name, body = empty) => client.withLock(name, body), close: () => client.close() };
+  return {
+    locks: client,
+    run: (_worker, name, body = empty) => client.withLock(name, body),
+    close: () => client.close(),
+  };
 }
 
 /** The methods of the `redlock` package that are used here. Node's module resolution cannot find version 5's types. */
@@ -38,7 +42,7 @@ interface Redlock {
   acquire(names: readonly string[], durationMs: number): Promise<{ release(): Promise<unknown> }>;
 }
 
-function createRedlock(clients: readonly object[], settings?: object): Redlock {
+export function createRedlock(clients: readonly object[], settings?: object): Redlock {
   const library = require('redlock') as {
     readonly default: new (clients: readonly object[], settings?: object) => Redlock;
   };

@@ -27,9 +27,10 @@ async function runClosedLoop(
 ): Promise<WorkloadResult> {
   const acquire = new Histogram();
   const errors = new ErrorCounts();
-  const { namesPerWorker = 8, intervalMs } = workload;
+  const { namesPerWorker = 8, intervalMs, minCycles = 0 } = workload;
   const time = new MeasuredTime();
   let cycles = 0;
+  let failures = 0;
 
   const work = async (worker: number): Promise<void> => {
     const names = Array.from({ length: namesPerWorker }, (_, index) => `${workload.prefix}/${worker}/${index}`);
@@ -45,13 +46,18 @@ async function runClosedLoop(
         if (intervalMs !== undefined) await pause(begun + intervalMs - performance.now());
       } catch (error) {
         if (begunInside) errors.add(error);
+        if (begunInside) failures++;
         await pause(PAUSE_AFTER_ERROR_MS);
       }
     }
   };
   const workers = Array.from({ length: workload.workers }, (_, worker) => work(worker));
 
-  const seconds = await time.pass(workload, onPhase);
+  const isTooShort = (): boolean => time.isMeasuring && cycles + failures < minCycles;
+  const seconds = await time.pass(workload, onPhase, async (durationMs) => {
+    await pause(durationMs);
+    while (isTooShort()) await pause(TICK_MS);
+  });
   // Wait for pending requests, so that their latencies are recorded. Otherwise a stall at the end would be missed.
   await Promise.all(workers);
   return { cycles, seconds, acquire: acquire.toData(), errors: errors.toRecord() };

@@ -3,16 +3,17 @@
  * receives requests from the benchmark's main process over IPC, and exits when that process disconnects.
  */
 import { connectAnyDriver } from '../drivers/connect.ts';
-import type { LockDriver, SectionDriver } from '../drivers/driver.ts';
+import type { DriverSpec, LockDriver, SectionDriver } from '../drivers/driver.ts';
 import { runContended } from './contended.ts';
 import { runCycles } from './cycles.ts';
 import { GapMonitor } from './gap-monitor.ts';
 import { Holding } from './holding.ts';
 import type { LoadAnswer, LoadMessage, LoadRequest, RequestMessage } from './messages.ts';
 import { compete } from './sections.ts';
-import type { Workload, WorkloadResult } from './workload.ts';
+import type { CyclesWorkload, Workload, WorkloadResult } from './workload.ts';
 
 let driver: LockDriver | SectionDriver | undefined;
+let spec: DriverSpec | undefined;
 let watch: GapMonitor | undefined;
 let holding: Holding | undefined;
 
@@ -23,7 +24,8 @@ function send(message: LoadMessage): void {
 async function serve(request: LoadRequest): Promise<LoadAnswer> {
   switch (request.type) {
     case 'connect':
-      driver = await connectAnyDriver(request.spec, request.options);
+      spec = request.spec;
+      driver = await connectAnyDriver(spec, request.options);
       holding = 'run' in driver ? undefined : new Holding(driver);
       return undefined;
     case 'run':
@@ -49,7 +51,7 @@ async function serve(request: LoadRequest): Promise<LoadAnswer> {
 async function run(workload: Workload): Promise<WorkloadResult | undefined> {
   const onPhase = (phase: 'measuring' | 'measured'): void => send({ type: 'phase', phase });
   if (driver === undefined) throw new Error('not connected');
-  if (workload.type === 'cycles') return runCycles(driver, workload, onPhase);
+  if (workload.type === 'cycles') return runCycles(await driverOf(driver, workload), workload, onPhase);
   if (workload.type === 'watch-gaps') {
     watch = new GapMonitor(driver, workload);
     return undefined;
@@ -63,6 +65,16 @@ async function run(workload: Workload): Promise<WorkloadResult | undefined> {
     case 'release-all':
       return holding.releaseAll(workload.inFlight);
   }
+}
+
+async function driverOf(
+  own: LockDriver | SectionDriver,
+  { call }: CyclesWorkload,
+): Promise<LockDriver | SectionDriver> {
+  if (call === undefined) return own;
+  if (!('locks' in own) || spec === undefined) throw new Error(`${call.name} needs a driver with a lockd client`);
+  const { openCall } = await import('../calls/call-table.ts');
+  return openCall(call.name, { locks: own.locks, spec, address: call.address });
 }
 
 process.on('message', ({ id, request }: RequestMessage) => {

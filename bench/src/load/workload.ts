@@ -49,6 +49,10 @@ export interface CyclesWorkload {
   readonly intervalMs?: number;
   /** How many lock names each worker rotates through. Default 8. With `ratePerSecond`, each acquire uses a new name. */
   readonly namesPerWorker?: number;
+  /** The measurement lasts until this many cycles have completed or failed. Ignored if `ratePerSecond` is set. */
+  readonly minCycles?: number;
+  /** The row of `CALLS` that replaces the driver's `withLock`, and the address of that row's server. */
+  readonly call?: { readonly name: string; readonly address: string };
 }
 
 export interface WorkloadResult {

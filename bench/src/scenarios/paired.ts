@@ -94,25 +94,27 @@ export async function measureInTurns(
  * Returns, for each round, the row's `speed` divided by its baseline's. Returns an empty array if the row is itself a
  * baseline, or if its baseline was not measured.
  */
-function pairedRatios(row: Row, rows: readonly Row[], speed: (sample: Sample) => number): readonly number[] {
+export function pairedRatios(row: Row, rows: readonly Row[], speed: (sample: Sample) => number): readonly number[] {
   const baseline = rows.find(({ name, workers }) => name === row.baseline && workers === row.workers);
   if (baseline === undefined || baseline === row) return [];
   return row.samples.map((sample, round) => speed(sample) / speed(baseline.samples[round] as Sample));
 }
 
 /** Formats speed ratios as two table cells: their median and their range. */
-function ratioCells(ratios: readonly number[]): readonly [string, string] {
+export function ratioCells(ratios: readonly number[]): readonly [string, string] {
   if (ratios.length === 0) return ['', ''];
   const range = `${formatNumber(Math.min(...ratios))} to ${formatNumber(Math.max(...ratios))}`;
   return [formatRatio(median(ratios)), range];
 }
 
+/** Formats the median CPU time of a cycle, summed over the processes with the given roles. */
+export function formatCpuMicros(samples: readonly Sample[], ...roles: Parameters<typeof cpuPerThousand>[1][]): string {
+  const ms = medianOf(samples, (sample) => cpuPerThousand(sample, ...roles));
+  return formatCount(ms === undefined ? undefined : ms * 1000);
+}
+
 /** Builds the table of a throughput comparison. `baseline` is the heading of the column with the speed ratios. */
 export function throughputTable(title: string, baseline: string, rows: readonly Row[], timing: Timing): Table {
-  const microseconds = (samples: readonly Sample[], ...roles: Parameters<typeof cpuPerThousand>[1][]): string => {
-    const ms = medianOf(samples, (sample) => cpuPerThousand(sample, ...roles));
-    return formatCount(ms === undefined ? undefined : ms * 1000);
-  };
   return {
     title,
     columns: ['call', 'workers', 'cycles/s', baseline, 'range', 'p99 ms', 'client CPU µs', 'server CPU µs', 'errors'],
@@ -122,8 +124,8 @@ export function throughputTable(title: string, baseline: string, rows: readonly 
       formatCount(medianOf(row.samples, (sample) => sample.cyclesPerSecond)),
       ...ratioCells(pairedRatios(row, rows, (sample) => sample.cyclesPerSecond)),
       formatMillis(medianOf(row.samples, (sample) => sample.acquire.p99)),
-      microseconds(row.samples, 'client'),
-      microseconds(row.samples, 'leader', 'follower', 'server'),
+      formatCpuMicros(row.samples, 'client'),
+      formatCpuMicros(row.samples, 'leader', 'follower', 'server'),
       formatCount(countErrors(row.samples)),
     ]),
     notes: [

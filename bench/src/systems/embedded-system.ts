@@ -24,6 +24,8 @@ export async function embedOnThisMachine(scratch: Scratch, connect: Connect): Pr
 type Three = readonly [LoadGenerator, LoadGenerator, LoadGenerator];
 
 export interface EmbeddedCluster {
+  /** How a client in another process connects. */
+  readonly outside: DriverSpec;
   /** Resolves to the instances once all of them are voters. */
   leaderFirst(): Promise<Three>;
   /** Starts a new process with the address and the directory of one that has exited. */
@@ -44,6 +46,7 @@ export async function embedCluster(scratch: Scratch, connect: Connect, distance?
   const loads = await Promise.all(specs.map(connect));
   await initCluster(endpoints, secret);
   return {
+    outside: { type: 'lockd', endpoints: endpoints.map((endpoint) => `wss://${endpoint}`), clientOptions: { secret } },
     async leaderFirst() {
       const pid = await leaderOfThree(endpoints, secret);
       return loads.toSorted((a, b) => Number(b.pid === pid) - Number(a.pid === pid)) as unknown as Three;
