@@ -1,4 +1,5 @@
 import type { ClientMessage } from '../protocol/index.ts';
+import { ChurnMap, ChurnSet } from '../session/churn-map.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 import { type Call, messageOf, waitOf } from './call.ts';
 
@@ -32,9 +33,13 @@ export interface RequestsHost {
  */
 export class PendingRequests {
   readonly #host: RequestsHost;
-  readonly #unsent: Readonly<Record<RequestLane, Set<Call>>> = { read: new Set(), keyed: new Set(), watch: new Set() };
+  readonly #unsent: Readonly<Record<RequestLane, ChurnSet<Call>>> = {
+    read: new ChurnSet(),
+    keyed: new ChurnSet(),
+    watch: new ChurnSet(),
+  };
   /** The unanswered calls that were sent on the current connection, by request ID. */
-  readonly #sent = new Map<number, Call>();
+  readonly #sent = new ChurnMap<number, Call>();
   /** The calls that have a `previousId`, by that ID. */
   readonly #continued = new Map<number, Call>();
   #sentReadCount = 0;

@@ -208,8 +208,15 @@ function estimatedBytes(message: ClientMessage): number {
     case 'renew':
       return BASE_BYTES;
     default:
-      return BASE_BYTES + serializedBytes(message);
+      return BASE_BYTES + fieldBytes(message);
   }
+}
+
+/** Serializes only objects, which few messages have. */
+function fieldBytes(field: unknown): number {
+  if (Array.isArray(field)) return field.reduce<number>((bytes, item) => bytes + fieldBytes(item), 32);
+  if (typeof field === 'object') return 32 + serializedBytes(field);
+  return 32 + (typeof field === 'string' ? field.length * 6 : 0);
 }
 
 function serializedBytes(value: object | null): number {

@@ -1,5 +1,6 @@
 /** What an adapter remembers about the locks that it has acquired or extended. */
 import type { Stopwatch } from '../api/redis-port.ts';
+import { ChurnMap } from '../session/churn-map.ts';
 import type { RedisLease } from './old-redis.ts';
 
 /**
@@ -147,7 +148,7 @@ export class Grant {
 
 /** The adapter's latest known acquisition of each lock name. */
 export class Grants {
-  readonly #byName = new Map<string, Grant>();
+  readonly #byName = new ChurnMap<string, Grant>();
   readonly #keepMs: number;
   #pruneAtSize = FEW_NAMES;
 
@@ -208,10 +209,10 @@ export class Grants {
 
   #prune(): void {
     const byName = this.#byName;
-    for (const [name, grant] of byName) if (!this.isRecent(grant)) byName.delete(name);
+    for (const [name, grant] of byName.entries()) if (!this.isRecent(grant)) byName.delete(name);
     // Also enforce a hard limit. A lock without expiry is never pruned as expired, even if another process has released
     // it.
-    for (const name of byName.keys()) {
+    for (const [name] of byName.entries()) {
       if (byName.size <= MAX_NAMES) break;
       byName.delete(name);
     }

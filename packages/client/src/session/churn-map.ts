@@ -41,4 +41,38 @@ export class ChurnMap<Key, Value> {
   values(): IterableIterator<Value> {
     return this.#map.values();
   }
+
+  /** Like `values`, with the keys. */
+  entries(): IterableIterator<[Key, Value]> {
+    return this.#map.entries();
+  }
+}
+
+/** A `Set` for objects that come and go at a high rate. It iterates like `ChurnMap.values`. */
+export class ChurnSet<Value extends object> {
+  readonly #values = new ChurnMap<Value, Value>();
+
+  get size(): number {
+    return this.#values.size;
+  }
+
+  has(value: Value): boolean {
+    return this.#values.get(value) !== undefined;
+  }
+
+  add(value: Value): void {
+    this.#values.set(value, value);
+  }
+
+  delete(value: Value): boolean {
+    return this.#values.delete(value);
+  }
+
+  clear(): void {
+    this.#values.clear();
+  }
+
+  [Symbol.iterator](): IterableIterator<Value> {
+    return this.#values.values();
+  }
 }

@@ -16,7 +16,16 @@ function randomWords(): Uint32Array {
   return (globalThis as unknown as { readonly crypto: Crypto }).crypto.getRandomValues(words);
 }
 
+/** `toString(16)` of a whole word takes V8's slow path for floating-point numbers. */
+const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+
+function secret(): string {
+  let text = '';
+  for (const word of randomWords()) for (let shift = 24; shift >= 0; shift -= 8) text += HEX[(word >>> shift) & 0xff];
+  return text;
+}
+
 export const realRandom: Random = {
   next: () => (randomWords()[0] as number) / 4294967296,
-  secret: () => Array.from(randomWords(), (word) => word.toString(16).padStart(8, '0')).join(''),
+  secret,
 };

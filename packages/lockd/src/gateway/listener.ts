@@ -210,12 +210,14 @@ function shouldUpgradeCallback({ headers }: IncomingMessage): boolean {
 
 /** Splits an HTTP request target into the authority (if it is an absolute URL), the path and the query string. */
 const TARGET = /^(?:https?:\/\/([^/?]*))?([^?]*)(.*)$/is;
+const NORMAL_TARGET = /^(?:\/[^/?]+)+(?:\?|$)/;
 
 /**
  * Normalizes `request.url`. Accepts an absolute URL (RFC 9112, section 3.2.2), and extra slashes from joining a base
  * URL and a path.
  */
 function normalizeTarget(request: IncomingMessage): void {
+  if (NORMAL_TARGET.test(request.url ?? '')) return;
   const [, authority, path = '', query = ''] = TARGET.exec(request.url ?? '') ?? [];
   if (authority !== undefined) request.headers.host = authority;
   request.url = `/${path.split('/').filter(Boolean).join('/')}${query}`;
