@@ -1,12 +1,12 @@
-import { readFileSync } from 'node:fs';
 import { tokensIn } from '../protocol/index.ts';
+import { readTextFile } from './text-file.ts';
 
 /**
  * Returns a function that reads the first auth token in the file. While the file is unreadable or empty, it returns the
  * last auth token read. Throws if the first read fails.
  */
 export function credentialsIn(path: string): () => string {
-  const read = (): string => tokensIn(readFileSync(path, 'utf8'))[0] as string;
+  const read = (): string => tokensIn(readTextFile(path))[0] as string;
   let token = read();
   return () => {
     try {

@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs';
 import type { EnvironmentSettings } from '../api/connect/target.ts';
 import { fileFailure, parseSettings, readHeaders, settingIn, variableName } from '../protocol/index.ts';
 import { takesSecretVariable } from './secret.ts';
+import { readTextFile } from './text-file.ts';
 import { tlsInFiles } from './tls-files.ts';
 
 /**
@@ -51,7 +51,7 @@ function credentialsBy(
 
 function read<Content>(variable: string, path: string, parse: (text: string) => Content): Content {
   try {
-    return parse(readFileSync(path, 'utf8'));
+    return parse(readTextFile(path));
   } catch (error) {
     throw new Error(`${variable} ${fileFailure(path, error)}`, { cause: error });
   }

@@ -1,5 +1,4 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { tidyPem } from '../protocol/index.ts';
 
 /** A certificate, its private key and the trusted CAs, as paths or contents of PEM files. */
 export interface PemParts<Part> {
@@ -14,31 +13,21 @@ export interface PemProblem {
   readonly text: string;
 }
 
-/** The content of a PEM file as TLS takes it. */
-export interface PemContent {
-  readonly pem: string;
-  /** Number of unreadable certificates. They are removed, because OpenSSL would ignore all that follow one. */
-  readonly unreadable: number;
-}
-
-const CERTIFICATE =
-  /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----(?:(?!-----(?:BEGIN|END)).)*(?:-----END [A-Z\d ]+-----)?/gs;
+const BEGIN_CERTIFICATE = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----/g;
+const UP_TO_END = /.*?-----END [A-Z\d ]*CERTIFICATE-----[^\n]*\n?/gsy;
 const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]+-----|$)/s;
+const PLAIN_PEM =
+  'save it as UTF-8, without indentation or empty lines, with real line breaks instead of \\n, and with each BEGIN and END on a line of its own';
 
-/** Normalizes the content of a PEM file, which may have been edited or concatenated by hand. */
-export function readPem(content: string | Buffer): PemContent {
-  let unreadable = 0;
-  const pem = tidyPem(String(content)).replace(CERTIFICATE, (certificate) => {
-    if (holdsCertificate(certificate)) return certificate;
-    unreadable++;
-    return '';
-  });
-  return { pem, unreadable };
-}
-
-/** Parses the certificates in PEM text that {@link readPem} has normalized. */
+/** Returns the certificates of a PEM file up to the first unreadable one, after which OpenSSL silently ignores all. */
 export function certificatesIn(pem: string | Buffer = ''): X509Certificate[] {
-  return (String(pem).match(CERTIFICATE) ?? []).map((certificate) => new X509Certificate(certificate));
+  const certificates: X509Certificate[] = [];
+  try {
+    for (const block of String(pem).match(UP_TO_END) ?? []) certificates.push(new X509Certificate(block));
+  } catch {
+    // `pemProblem` reports the missing ones.
+  }
+  return certificates;
 }
 
 /**
@@ -47,9 +36,18 @@ export function certificatesIn(pem: string | Buffer = ''): X509Certificate[] {
  */
 export function pemProblem(files: PemParts<string>, pem: PemParts<string | Buffer>): PemProblem | undefined {
   for (const part of ['ca', 'cert'] as const) {
-    const content = pem[part];
-    if (content !== undefined && !holdsCertificate(content))
-      return { part, text: `${files[part]} contains no complete PEM certificate (-----BEGIN CERTIFICATE-----)` };
+    if (pem[part] === undefined) continue;
+    const { length } = certificatesIn(pem[part]);
+    if (length === 0)
+      return {
+        part,
+        text: `${files[part]} contains no complete PEM certificate (-----BEGIN CERTIFICATE-----), or its first is unreadable: replace the file, or ${PLAIN_PEM}`,
+      };
+    if (length !== String(pem[part]).match(BEGIN_CERTIFICATE)?.length)
+      return {
+        part,
+        text: `${files[part]} contains a corrupt or truncated certificate, after ${length} that can be read: replace that one, or ${PLAIN_PEM}`,
+      };
   }
   if (pem.cert === undefined || pem.key === undefined) return undefined;
   try {
@@ -71,15 +69,6 @@ function keyProblem({ cert, key }: PemParts<string>, content: string, message: s
   if (/^-----BEGIN ENCRYPTED|^Proc-Type:.*ENCRYPTED/m.test(content))
     return `${key} is protected by a password, which is not supported: decrypt the key with openssl pkey`;
   return PRIVATE_KEY.test(content)
-    ? `${key} does not work with ${cert}: ${message}`
-    : `${key} contains no PEM private key (-----BEGIN PRIVATE KEY-----)`;
-}
-
-function holdsCertificate(pem: string | Buffer): boolean {
-  if (!/-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----/.test(String(pem))) return false;
-  try {
-    return new X509Certificate(pem).serialNumber !== '';
-  } catch {
-    return false;
-  }
+    ? `${key} does not work with ${cert}: ${message}. Replace the file, or ${PLAIN_PEM}`
+    : `${key} contains no PEM private key (-----BEGIN PRIVATE KEY-----): replace the file, or ${PLAIN_PEM}`;
 }

@@ -3,10 +3,12 @@ import type { Agent, ClientRequest } from 'node:http';
 import type { LookupFunction, Socket } from 'node:net';
 import WebSocket, { type ClientOptions } from 'ws';
 import type { Connection, ConnectionHandler } from '../connection/transport.ts';
-import type { SocketOptions, TlsOptions } from '../connection/websocket-transport.ts';
-import { addressFailure, LIMITS, oneAtATime, tidyPem, tlsProblem, upgradeProblem } from '../protocol/index.ts';
+import type { SocketOptions } from '../connection/websocket-transport.ts';
+import { tlsFailureOf } from '../protocol/endpoints.ts';
+import { addressFailure, LIMITS, oneAtATime, tlsProblem, upgradeProblem } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import { directWebSocket } from './direct.ts';
+import { pemProblem } from './pem-files.ts';
 import { withVerification } from './verification.ts';
 
 interface Options extends ClientOptions {
@@ -117,7 +119,7 @@ export function openSocket(
     });
     socket.on('message', (data: Buffer, isBinary: boolean) => handler.onFrame(isBinary ? data : data.toString('utf8')));
     socket.on('error', (error) => {
-      failure ??= reasonOf(error, endpoint, tls);
+      failure ??= reasonOf(error, endpoint, tlsOptions);
     });
     socket.on('close', (code, text) => {
       if (!sockets.delete(socket) || sockets.size > 0) return;
@@ -129,7 +131,7 @@ export function openSocket(
   }
 
   try {
-    tlsOptions = tls && tidyTls(tls);
+    tlsOptions = withVerification(tls) as ClientOptions | undefined;
     dial(0);
   } catch (error) {
     // The endpoint is not a WebSocket address, a getter of `tls` has thrown, or its key is unusable.
@@ -169,20 +171,17 @@ function rotatedLookUp(positionAmong: (count: number) => number): LookupFunction
     });
 }
 
-function reasonOf(error: NodeJS.ErrnoException, endpoint: string, tls: TlsOptions | undefined): string {
-  return tlsProblem(error, endpoint, tls) ?? (error.message === '' ? (error.code ?? error.name) : error.message);
+function reasonOf(error: NodeJS.ErrnoException, endpoint: string, tls: ClientOptions | undefined): string {
+  const mayBePem = error.code?.startsWith('ERR_OSSL') === true || tlsFailureOf(error) === 'unknown-ca';
+  const cause = mayBePem && tls !== undefined ? unusablePem(tls) : undefined;
+  return cause ?? tlsProblem(error, endpoint, tls) ?? (error.message || (error.code ?? error.name));
 }
 
-/** Calls each getter once. */
-function tidyTls({ ca, cert, key, ...others }: TlsOptions): ClientOptions {
-  return withVerification({ ...others, ca: tidied(ca), cert: tidied(cert), key: tidied(key) }) as ClientOptions;
-}
-
-/**
- * Normalizes a PEM value. Node also accepts arrays, and objects for keys with a passphrase, which are left unchanged.
- */
-function tidied(pem: unknown): unknown {
-  if (Array.isArray(pem)) return pem.map(tidied);
-  if (pem instanceof Uint8Array) return tidyPem(Buffer.from(pem).toString());
-  return typeof pem === 'string' ? tidyPem(pem) : pem;
+/** Explains a failure by the PEM text that caused it. Keys in objects, or with a passphrase, are left to Node.js. */
+function unusablePem(tls: ClientOptions): string | undefined {
+  const [ca, cert, key] = [tls.ca, tls.cert, tls.passphrase === undefined ? tls.key : undefined].map((pem) => {
+    const parts = [pem].flat();
+    return parts.every((part) => typeof part === 'string' || Buffer.isBuffer(part)) ? parts.join('\n') : undefined;
+  });
+  return pemProblem({ ca: '`tls.ca`', cert: '`tls.cert`', key: '`tls.key`' }, { ca, cert, key })?.text;
 }

@@ -2,7 +2,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileFailure, warn } from '../protocol/index.ts';
 import { realClock, warningClockOf } from '../time/clock.ts';
-import { type PemParts, type PemProblem, pemProblem, readPem } from './pem-files.ts';
+import { type PemParts, type PemProblem, pemProblem } from './pem-files.ts';
 
 type Part = keyof PemParts<unknown>;
 
@@ -79,16 +79,15 @@ export function tlsInFiles(files: PemParts<string>, { labelOf, isStrict }: TlsFi
   };
 }
 
-/** Returns a function that reads one file, and parses it only if it has changed. */
+/** Returns a function that reads one file. */
 function readerOf(path: string): () => string {
   // The application may change its working directory later.
   const absolute = resolve(path);
-  let last: { readonly text: string; readonly pem: string; readonly isPipe: boolean } | undefined;
+  let piped: string | undefined;
   return () => {
+    const text = piped ?? readFileSync(absolute, 'utf8');
     // A pipe, such as a shell makes for `<(…)`, can be read only once.
-    if (last?.isPipe === true) return last.pem;
-    const text = readFileSync(absolute, 'utf8');
-    if (text !== last?.text) last = { text, pem: readPem(text).pem, isPipe: !statSync(absolute).isFile() };
-    return last.pem;
+    if (piped === undefined && !statSync(absolute).isFile()) piped = text;
+    return text;
   };
 }

@@ -1,6 +1,8 @@
 /** Parses and validates client addresses. */
+
 import { isDnsEndpoint, withoutSecrets } from './endpoints.ts';
 import { printable, printableJson } from './printable.ts';
+import { listed } from './settings-file.ts';
 
 /** Every runtime has `URL`, but this folder compiles without runtime types. */
 interface Runtime {
@@ -29,9 +31,7 @@ export interface Endpoints {
  * `scheme`, and port 7101 unless they have one. `dns:NAME[:PORT]` becomes `dns:NAME:PORT`.
  */
 export function readEndpoints(given: string | readonly string[], scheme: 'ws' | 'wss' = 'ws'): Endpoints {
-  const parts = (typeof given === 'string' ? split(given) : given.flatMap(partsOf)).map((part) =>
-    unquoted(part.trim()),
-  );
+  const parts = listed(typeof given === 'string' ? split(given) : given.flatMap(partsOf));
   const urls = parts.map((part) => urlOf(part, scheme));
   const problems = urls.map((url, index) =>
     /^\d+$/.test(parts[index] as string) ? PORT_ALONE : isDnsEndpoint(url) ? dnsProblem(url) : clientUrlProblem(url),
@@ -114,7 +114,7 @@ function isUrlHost(host: string): boolean {
 }
 
 function split(text: string): string[] {
-  return text.split(/[\s,]+/).filter((part) => unquoted(part) !== '');
+  return text.split(/[\s,]+/);
 }
 
 /**
@@ -124,10 +124,6 @@ function split(text: string): string[] {
 function partsOf(given: string): string[] {
   const isOne = clientUrlProblem(given) === undefined && !/\/,|,["']?[a-z]+:\/\//i.test(given);
   return isOne ? [given] : split(given);
-}
-
-function unquoted(text: string): string {
-  return text.replace(/^["'`]+|(?<!["'`])["'`]+$/g, '');
 }
 
 /** Converts an `http(s)://` URL to `ws(s)://`, and keeps other schemes. Returns undefined if `text` has no scheme. */

@@ -180,9 +180,12 @@ function readBinary(lead: number): Uint8Array {
 
 function readText(bytes: number): string {
   const start = take(bytes);
-  const text = readUtf8(source, start, cursor, rules.isLenient);
-  if (text === undefined) throw new ProtocolError('a string is not well-formed UTF-8');
-  return text;
+  try {
+    // A plain view is cheaper than `subarray` of a Buffer.
+    return readUtf8(new Uint8Array(source.buffer, source.byteOffset + start, bytes), rules.isLenient);
+  } catch {
+    throw new ProtocolError('a string is not well-formed UTF-8');
+  }
 }
 
 /**

@@ -1,4 +1,5 @@
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
+import { readTextFile } from '@lockd/client/internal';
 import { type AccessFileStatus, fileFailure } from '@lockd/client/protocol';
 import { bareToken, ConfigurationError } from '../config/config.ts';
 import type { Clock } from '../support/clock.ts';
@@ -223,5 +224,5 @@ function entriesOf(all: Proofs): ReadonlyMap<string, { readonly fields: LogField
 function readFile(path: string, isFirst: boolean): string | undefined {
   const stats = statSync(path);
   if (stats.size > MAX_FILE_BYTES) throw new Error(`the file has more than ${MAX_FILE_BYTES} bytes: remove entries`);
-  return isFirst || stats.isFile() || stats.isDirectory() ? readFileSync(path, 'utf8') : undefined;
+  return isFirst || stats.isFile() || stats.isDirectory() ? readTextFile(path) : undefined;
 }

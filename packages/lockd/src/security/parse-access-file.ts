@@ -1,6 +1,6 @@
 /** Parses the access file (docs/reference/access.md). Errors never quote a value that may be an auth token. */
 import { createHash } from 'node:crypto';
-import { canonicalName, endOfJson, nameProblem, printable, withoutComments } from '@lockd/client/protocol';
+import { canonicalName, type JsonValue, nameProblem, parseJsonc, printable } from '@lockd/client/protocol';
 import { bareToken } from '../config/config.ts';
 import { Credential, PREFIX_RIGHTS, type PrefixRight } from './credential.ts';
 
@@ -30,20 +30,10 @@ export interface Listed {
  */
 export type Proofs = ReadonlyMap<string, Listed>;
 
-/** A JSON value with its source text. Unlike the result of `JSON.parse`, it keeps lines and duplicate keys. */
-interface Value {
-  readonly line: number;
-  /** A scalar as it was written, or the opening bracket. */
-  readonly text: string;
-  /** The elements of an array, or the alternating keys and values of an object. */
-  readonly items: Value[];
-}
-
 const FIELDS: readonly string[] = ['sha256', 'certificate', ...PREFIX_RIGHTS, 'admin', 'quota'];
 const CREDENTIAL_NAME = /^[A-Za-z0-9._@-]{1,64}$/;
 const EXAMPLE = '{ "billing": { "sha256": ["…"], "use": ["billing/"] } }';
 const GENERATE = 'lockd credential NAME generates an auth token and its entry';
-const NO_UTF8 = 'the file is not UTF-8 text: save it with that encoding';
 
 /** Returns the SHA-256 hash of a text, in lowercase hexadecimal. */
 export function hashOf(text: string): string {
@@ -53,7 +43,8 @@ export function hashOf(text: string): string {
 /** Throws {@link AccessFileError} for the first mistake. */
 export function parseAccessFile(content: string): Proofs {
   const proofs = new Map<string, Listed>();
-  const root = treeOf(content);
+  const root = parseJsonc(content, (remedy, line) => fail({ line }, `not JSON: ${remedy}`));
+  if (root === undefined) fail({ line: 1 }, 'the file is empty: write {} for a file without credentials');
   if (root.text !== '{') fail(root, `the file must be a JSON object with one entry for each credential: ${EXAMPLE}`);
   for (const [name, { key, value }] of membersOf(root)) {
     if (!CREDENTIAL_NAME.test(name))
@@ -61,7 +52,7 @@ export function parseAccessFile(content: string): Proofs {
     if (value.text !== '{') fail(value, `each credential must be an object, as in ${EXAMPLE}`);
     const fields = membersOf(value);
     for (const [field, member] of fields) if (!FIELDS.includes(field)) fail(member.key, unknownField(field));
-    const valueOf = (field: string): Value | undefined => fields.get(field)?.value;
+    const valueOf = (field: string): JsonValue | undefined => fields.get(field)?.value;
     const prefixes = (right: PrefixRight): string[] => stringsOf(valueOf(right), right).map(prefixOf);
     const credential = new Credential(name, {
       see: prefixes('see'),
@@ -88,57 +79,14 @@ export function parseAccessFile(content: string): Proofs {
   return proofs;
 }
 
-function fail({ line }: Pick<Value, 'line'>, problem: string): never {
+function fail({ line }: Pick<JsonValue, 'line'>, problem: string): never {
   throw new AccessFileError(line, problem);
 }
 
-const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|[{}[\]\n]|[^\s,:{}[\]]+/g;
-
-function treeOf(content: string): Value {
-  // NUL characters indicate UTF-16, which PowerShell writes by default.
-  if (content.includes('\0')) fail({ line: 1 }, NO_UTF8);
-  const json = withoutComments(content.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n'));
-  if (json.trim() === '') fail({ line: 1 }, 'the file is empty: write {} for a file without credentials');
-  try {
-    JSON.parse(json);
-  } catch {
-    if (/^\s*"[^"\n]*"\s*:/.test(json))
-      fail({ line: 1 }, 'the outer braces are missing: write { before the first entry, and } after the last one');
-    const end = endOfJson(json);
-    fail({ line: json.slice(0, end).trimStart() === '' ? 1 : lineAt(json, end) }, syntaxProblem(json.slice(end)));
-  }
-  const open: Value[] = [{ line: 0, text: '', items: [] }];
-  let line = 1;
-  for (const [text] of json.matchAll(JSON_TOKEN)) {
-    if (text === '\n') line++;
-    else if (text === '}' || text === ']') open.pop();
-    else {
-      const value = { line, text, items: [] };
-      open.at(-1)?.items.push(value);
-      if (text === '{' || text === '[') open.push(value);
-    }
-  }
-  return open[0]?.items[0] as Value;
-}
-
-function lineAt(text: string, offset: number): number {
-  return text.slice(0, Math.min(offset, text.trimEnd().length)).split('\n').length;
-}
-
-/** Returns the message for a JSON syntax error. `rest` is the text from the error's position on. */
-function syntaxProblem(rest: string): string {
-  if (rest.startsWith('```')) return 'not JSON: remove the ``` lines of the Markdown code block';
-  if (!rest.includes('}') && !rest.startsWith('#'))
-    return 'the file ends too early: it is still being written, or a closing quote or bracket is missing';
-  if (rest.startsWith('#')) return 'a comment must begin with //, not with #';
-  if (/^[\u2018-\u201f\u00ab\u00bb'`]/.test(rest)) return 'not JSON: write straight double quotes (")';
-  return 'not JSON: check for a missing comma, quote or brace here or in the line before, and write \\ as \\\\';
-}
-
-function membersOf({ items }: Value): ReadonlyMap<string, { readonly key: Value; readonly value: Value }> {
-  const members = new Map<string, { readonly key: Value; readonly value: Value }>();
+function membersOf({ items }: JsonValue): ReadonlyMap<string, { readonly key: JsonValue; readonly value: JsonValue }> {
+  const members = new Map<string, { readonly key: JsonValue; readonly value: JsonValue }>();
   for (let position = 0; position < items.length; position += 2) {
-    const [key, value] = items.slice(position, position + 2) as [Value, Value];
+    const [key, value] = items.slice(position, position + 2) as [JsonValue, JsonValue];
     const first = members.get(textOf(key));
     if (first !== undefined)
       fail(key, `${shownKey(textOf(key))} is already in line ${first.key.line}: merge the two, or remove one`);
@@ -147,7 +95,7 @@ function membersOf({ items }: Value): ReadonlyMap<string, { readonly key: Value;
   return members;
 }
 
-function textOf({ text }: Value): string {
+function textOf({ text }: JsonValue): string {
   return JSON.parse(text) as string;
 }
 
@@ -166,7 +114,7 @@ function unknownField(field: string): string {
 }
 
 /** Accepts one string or an array of them. */
-function stringsOf(value: Value | undefined, field: string): readonly Value[] {
+function stringsOf(value: JsonValue | undefined, field: string): readonly JsonValue[] {
   if (value === undefined) return [];
   const items = value.text === '[' ? value.items : [value];
   const other = items.find(({ text }) => !text.startsWith('"'));
@@ -191,9 +139,8 @@ const PREFIX_MISTAKES: readonly (readonly [RegExp, string])[] = [
 ];
 const ESCAPE_HINT = 'If your lock names do contain this character, write it as a \\uXXXX escape';
 
-function prefixOf(value: Value): string {
+function prefixOf(value: JsonValue): string {
   const [written, prefix] = [value.text.slice(1, -1), textOf(value)];
-  if (written.includes('\uFFFD')) fail(value, NO_UTF8);
   for (const [mistake, problem] of PREFIX_MISTAKES)
     if (mistake.test(written)) fail(value, `${problem}. ${ESCAPE_HINT}`);
   if (/[\ud800-\udfff]/u.test(prefix))
@@ -211,13 +158,13 @@ function prefixOf(value: Value): string {
   return canonical;
 }
 
-function adminOf(value: Value | undefined): boolean {
+function adminOf(value: JsonValue | undefined): boolean {
   if (value !== undefined && value.text !== 'true' && value.text !== 'false')
     fail(value, '"admin" must be true or false, without quotes: it applies to the whole cluster');
   return value?.text === 'true';
 }
 
-function quotaOf(value: Value | undefined): number | undefined {
+function quotaOf(value: JsonValue | undefined): number | undefined {
   if (value === undefined) return undefined;
   // Accept only plain digits: `10.000` is ten in JSON, but ten thousand to many people.
   if (!/^[1-9]\d{0,14}$/.test(value.text))
@@ -228,7 +175,7 @@ function quotaOf(value: Value | undefined): number | undefined {
 const HASHES_OF_NOTHING: readonly string[] = ['', '\n'].map(hashOf);
 
 /** Parses a `sha256` value of the access file. Also accepts the whole output of `sha256sum` and `openssl dgst`. */
-function listedHash(value: Value): string {
+function listedHash(value: JsonValue): string {
   const hash = /^(?:sha256:|\S*\(stdin\)= )?([\da-f]{64})(?: +\*?-)?$/.exec(textOf(value).trim().toLowerCase())?.[1];
   if (hash === undefined)
     fail(
@@ -239,7 +186,7 @@ function listedHash(value: Value): string {
   return hash;
 }
 
-function listedSubject(value: Value): string {
+function listedSubject(value: JsonValue): string {
   return (
     subjectKey(textOf(value).replace(/^\s*subject\s*[=:]/i, '')) ??
     fail(

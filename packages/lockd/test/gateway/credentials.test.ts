@@ -247,6 +247,7 @@ describe('the auth tokens of a node', () => {
 
   test.each([
     ['is missing', undefined, /ENOENT/],
+    ['holds only quotes', '""\n', /only quotes/],
     ['holds random bytes', Uint8Array.of(0x41, 0x0a, 0xff, 0x80), /binary data/],
     ['holds an overlong line', 'x'.repeat(8193), /8192 characters/],
     ['holds too many tokens', Array.from({ length: 101 }, (_, i) => `token ${i}`).join('\n'), /at most 100/],

@@ -66,8 +66,7 @@ describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
     expect(endpoints).toEqual(endpoints.map(() => expect.stringMatching(/^wss:\/\/127\.0\.0\.1:/)));
     const { ca, ...shown } = pemIn(authority.sign('client'));
 
-    // Two certificates, concatenated without a newline between them.
-    const joined = Buffer.from(readFileSync(stranger.ca, 'utf8').trimEnd() + String(ca));
+    const joined = Buffer.from(readFileSync(stranger.ca, 'utf8') + String(ca));
     const client = await connect({ endpoints, tls: { ca: joined, ...shown } });
     const lock = await client.acquire('invoice:7');
     expect(lock.held).toBe(true);
@@ -440,7 +439,7 @@ describe.skipIf(!canSign)('TLS files', () => {
     expect(() => new Certificates({ cert: bundle, key: bundle, ca: bundle }, '--client-tls')).not.toThrow();
   });
 
-  test('a CA file may contain concatenated, indented or re-encoded certificates', async () => {
+  test('a node trusts every certificate of a CA file, or refuses the file', async () => {
     const [files, strange] = [authority.sign('n1'), stranger.sign('n2')];
     const { cert, key, ca } = pemIn(files);
     const [first, second] = [readFileSync(strange.ca, 'utf8'), String(ca)];
@@ -460,6 +459,14 @@ describe.skipIf(!canSign)('TLS files', () => {
     };
     expect(await isTrusted(first)).toBe(false);
     for (const bundle of [
+      first + second,
+      `\uFEFF${first}\uFEFF${second}`.replaceAll('\n', '\r\n'),
+      `# One\n${first}\n# Two\n${second.trimEnd()}`,
+    ])
+      expect([await isTrusted(bundle), bundle]).toEqual([true, bundle]);
+    for (const bundle of [
+      first + second.slice(0, 200),
+      first + second.replace(/^/gm, '    '),
       first.trimEnd() + second,
       `${first.slice(0, 200)}\n${second}`,
       first.replace(/\n.{9}/, '\n????') + second,
@@ -468,18 +475,19 @@ describe.skipIf(!canSign)('TLS files', () => {
       `"${(first + second).replaceAll('\n', '\\n')}"`,
       Buffer.from(`\uFEFF${first}${second}`, 'utf16le'),
     ])
-      expect([await isTrusted(bundle), bundle]).toEqual([true, bundle]);
+      await expect(isTrusted(bundle)).rejects.toThrow(/^--client-tls-ca: .*\.bundle contains .*save it as UTF-8/);
   });
 
-  test('a corrupt or truncated certificate in a CA file is ignored, with a log line that names the file', () => {
-    const files = authority.sign('n1');
-    const ca = `${files.cert}.ca`;
-    const whole = readFileSync(files.ca, 'utf8');
-    writeFileSync(ca, whole.slice(0, 200) + whole);
-    const lines: string[] = [];
-    const clock = new FakeClock();
-    new Certificates({ ...files, ca }, '--client-tls').keepFresh(clock, logInto(lines), () => {})();
-    expect(lines[0]).toMatch(/ignoring a corrupt or truncated certificate.*n1.*\.ca/);
+  test.each(['ca', 'cert', 'key'] as const)('connect() names `tls.%s` if it has \\n for line breaks', async (part) => {
+    const pem = pemIn(authority.sign('n1'));
+    const server = createServer(pem, (socket) => socket.end()).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const endpoints = `wss://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const tls = { ...pem, [part]: String(pem[part]).replaceAll('\n', '\\n') };
+    await expect(connect({ endpoints, tls, connectTimeout: '2s' })).rejects.toThrow(
+      new RegExp(`\`tls.${part}\` .*real line breaks`),
+    );
+    server.close();
   });
 
   test('CLI commands reject a --tls-ca without a certificate, and a --tls-key that does not match', () => {

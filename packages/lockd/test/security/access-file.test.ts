@@ -1,12 +1,15 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
 import { canonicalName } from '@lockd/client/protocol';
 import * as fc from 'fast-check';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import type { StatusRow } from '../../src/cli/client/cluster-status.ts';
 import { accessWarnings } from '../../src/cli/commands/status-access.ts';
 import { AccessFile } from '../../src/security/access-file.ts';
 import { Credential } from '../../src/security/credential.ts';
 import { AccessFileError, hashOf, parseAccessFile } from '../../src/security/parse-access-file.ts';
-import { createLogger } from '../../src/support/log.ts';
+import { createLogger, silentLogger } from '../../src/support/log.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { accessText } from './access-fixture.ts';
 
@@ -29,13 +32,12 @@ function open(text: string, hasClientCa = true) {
 }
 
 test.each([
-  ['a byte order mark and CRLF', `\uFEFF${FILE.replaceAll('\n', '\r\n')}`],
+  ['CRLF', FILE.replaceAll('\n', '\r\n')],
   [
     'comments and CR',
     `// teams\n${withField('/* "force": [""], */ "use": ["billing/"] // "admin": true')}`.replaceAll('\n', '\r'),
   ],
   ['trailing commas', withField('"use": ["billing/",],').replace('  }', '  },')],
-  ['no-break spaces', FILE.replaceAll(' ', '\u00a0')],
   ['strings instead of arrays', FILE.replaceAll(/[[\]]/g, '')],
   ['an upper-case hash', FILE.replace(HASH, HASH.toUpperCase())],
   ['the output of sha256sum', FILE.replace(HASH, `${HASH}  -`)],
@@ -81,7 +83,8 @@ test.each([
   [withField('"use": ["billing/\u200b"]'), 4, /"billing\/\\u200b" has an invisible character/],
   [withField('"use": ["cafe\u0301/"]'), 4, /"cafe\\u0301\/" .* not in Unicode form NFC/],
   [withField('"use": ["\\ud83d"]'), 4, /half of a surrogate pair/],
-  [withField('"use": ["caf\uFFFD/"]'), 4, /not UTF-8/],
+  [FILE.replaceAll(' ', '\u00a0'), 2, /remove the invisible character, such as a no-break space/],
+  [withField(`"use": ${'['.repeat(500_000)}`), 4, /nested deeper than 16 levels/],
   [withField(`"use": ["${'x'.repeat(513)}"]`), 4, /longer than any lock name/],
   [withField('"see": true'), 4, /or \[""\] for all locks/],
   [withField('"see": [\nnull]'), 5, /array of name prefixes/],
@@ -99,7 +102,7 @@ test.each([
   [['```json', FILE, '```'].join('\n'), 1, /Markdown code block/],
   [`${FILE}{}`, 7, /not JSON/],
   ['// nothing yet\n', 1, /empty: write \{\}/],
-  [Buffer.from(FILE, 'utf16le').toString(), 1, /not UTF-8/],
+  [Buffer.from(FILE, 'utf16le').toString(), 1, /save the file as UTF-8/],
 ] as const)(
   'the error for an invalid access file has the line number and omits the auth token (case %#)',
   (text, line, problem) => {
@@ -110,10 +113,22 @@ test.each([
   },
 );
 
+test('an access file may have a byte order mark, but no other encoding than UTF-8', () => {
+  const path = join(mkdtempSync(join(tmpdir(), 'lockd-access-')), 'access.json');
+  onTestFinished(() => rmSync(dirname(path), { recursive: true }));
+  const load = (encoding: BufferEncoding, text: string): AccessFile => {
+    writeFileSync(path, text, encoding);
+    return new AccessFile({ path, clock: new FakeClock(), log: silentLogger, hasClientCa: true });
+  };
+  expect(load('utf8', `\uFEFF${FILE}`).status).toEqual(open(FILE).file.status);
+  expect(() => load('utf16le', `\uFEFF${FILE}`)).toThrow(/not UTF-8 text.*save it as UTF-8/);
+  expect(() => load('latin1', withField('"use": ["café/"]'))).toThrow(/not UTF-8 text.*save it as UTF-8/);
+});
+
 test('every truncation of an access file is rejected', () => {
   for (let length = 0; length < FILE.trimEnd().length; length++)
     expect(() => parseAccessFile(FILE.slice(0, length))).toThrow(AccessFileError);
-  expect(() => parseAccessFile(FILE.slice(0, 50))).toThrow(/line 3: the file ends too early/);
+  expect(() => parseAccessFile(FILE.slice(0, 50))).toThrow(/line 3: not JSON: the file ends too early/);
 });
 
 test.each([
@@ -190,7 +205,7 @@ test('a node keeps the last valid access file if the file is half-written or mis
     true,
     true,
     0,
-    expect.stringMatching(/ERROR .* line=3 reason="the file ends too early/),
+    expect.stringMatching(/ERROR .* line=3 reason="not JSON: the file ends too early/),
   ]);
   expect(after(FILE)).toEqual([true, false, 0, expect.stringContaining('reloaded')]);
   expect(after(new Error('ENOENT'))).toEqual([true, true, 0, expect.stringContaining('ENOENT')]);

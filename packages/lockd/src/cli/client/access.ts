@@ -1,5 +1,4 @@
-import { readFileSync } from 'node:fs';
-import { tlsInFiles } from '@lockd/client/internal';
+import { readTextFile, tlsInFiles } from '@lockd/client/internal';
 import { readSecrets, secretTls } from '@lockd/client/node';
 import { fileFailure, passwordIn, readHeaders, tokensIn } from '@lockd/client/protocol';
 import { directoryAgent } from '../../storage/directory-socket.ts';
@@ -65,7 +64,7 @@ function credentialsOf(settings: Settings): Pick<Access, 'credentials' | 'creden
   if (credentialsFile === undefined || !isFileMeant)
     return { credentials: credentials ?? passwordIn(givenEndpoints(settings)) };
   try {
-    return { credentials: tokensIn(readFileSync(credentialsFile, 'utf8'))[0], credentialsFile };
+    return { credentials: tokensIn(readTextFile(credentialsFile))[0], credentialsFile };
   } catch (error) {
     throw usage(`--credentials-file ${fileFailure(credentialsFile, error)}`);
   }

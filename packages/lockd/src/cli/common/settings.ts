@@ -1,5 +1,4 @@
-import { readFileSync } from 'node:fs';
-import { meantName } from '@lockd/client/internal';
+import { meantName, readTextFile } from '@lockd/client/internal';
 import { durationHint, durationMs, fileFailure, parseSettings, settingIn, variableName } from '@lockd/client/protocol';
 import type { TokenSettings } from '../../config/config.ts';
 import { type Flag, type FlagReader, SOURCES, type Source } from '../../config/flag.ts';
@@ -185,7 +184,7 @@ export function usage(message: string): CommandFailure {
 
 function readConfigFile(path: string, known: ReadonlySet<string> | undefined): Readonly<Record<string, unknown>> {
   try {
-    return parseSettings(readFileSync(path, 'utf8'), known);
+    return parseSettings(readTextFile(path), known);
   } catch (error) {
     throw usage(`--config ${fileFailure(path, error)}`);
   }

@@ -1,5 +1,12 @@
 /** Parses the `peers` and `port` settings of `embed` and of the CLI. */
-import { hostProblem, isDnsEndpoint, printableJson, withoutQuotes, withoutSecrets } from '@lockd/client/protocol';
+import {
+  hostProblem,
+  isDnsEndpoint,
+  listed,
+  printableJson,
+  withoutQuotes,
+  withoutSecrets,
+} from '@lockd/client/protocol';
 import { formatHostPort, type HostPort, PEER_PORT_OFFSET } from '../../config/addresses.ts';
 import { ConfigurationError, parseHostPort } from '../../config/config.ts';
 import { DEFAULTS } from '../../config/settings.ts';
@@ -90,11 +97,7 @@ function parseList(given: unknown, port: number, what: string): readonly HostPor
   const list: readonly unknown[] = Array.isArray(given) ? [...(given as unknown[])] : [given];
   if (!list.every((each) => typeof each === 'string'))
     throw new ConfigurationError(`${what} must be a string or an array of strings`);
-  // The quotes around a list end up in its first and last entry, also if the application has split it.
-  const entries = list
-    .flatMap((each) => each.split(/[\s,]+/))
-    .map((entry) => entry.replace(/^["']|["']$/g, ''))
-    .filter((entry) => entry !== '');
+  const entries = listed(list.flatMap((each) => each.split(/[\s,]+/)));
   if (entries.length > MAX_PEERS) throw new ConfigurationError(`${what} lists more than ${MAX_PEERS} addresses`);
   if (/^this[\s_-]?machine$/i.test(withoutQuotes(list.join()).trim())) throw notAlone(what, list.join());
   const addresses = entries.map((entry) => parseEntry(entry, port, what));

@@ -72,13 +72,13 @@ describe('settings', () => {
     expect(read('{ "name": "n1", "NAME": "n1" }').text('name')).toBe('n1');
     // Of a duplicate key, the last value counts.
     expect(read('{ "name": "n1", "name": "n2" }').text('name')).toBe('n2');
-    expect(read('{\u00a0"name":\u2003"a\u00a0b"\u200b}').text('name')).toBe('a\u00a0b');
+    expect(read('\uFEFF{\r\n"name": "a\u00a0b"\r\n}').text('name')).toBe('a\u00a0b');
     rmSync(directory, { recursive: true });
   });
 
   test.each([
     ['{"client-token": hunter2-long-secret}', /not JSON at line 1, column 18/],
-    ['client-token: hunter2', /not JSON: the file must begin with \{ and the first setting/],
+    ['client-token: hunter2', /not JSON at line 1, column 1: .*the file must begin with \{/],
     ['{\n  "name": "n1"\n  "client-token": "hunter2"\n}', /not JSON at line 3, column 3/],
     ['{"client-token: hunter2": 1}', /no setting "client-token…"/],
     ['["hunter2"]', /not a JSON object/],
@@ -86,8 +86,9 @@ describe('settings', () => {
     ['{"name": \'hunter2\'}', /line 1, column 10: write straight double quotes/],
     ['{"client-token": 12345678901234567890}', /"client-token" is a number that would be rounded: put it in quotes/],
     [' \n', /lockd\.json: the file is empty: write a JSON object/],
-    ['{"client-token": "hunter2 na\uFFFDve"}', /not UTF-8 text/],
-    ['\uFFFD\uFFFD{\0"\0n\0a\0m\0e\0"\0', /not UTF-8 text/],
+    [Buffer.from('{"client-token": "hunter2 naïve"}', 'latin1'), /not UTF-8 text/],
+    [Buffer.from('\uFEFF{"name": "n1"}', 'utf16le'), /not UTF-8 text/],
+    ['{"name":\u00a0"hunter2"}', /line 1, column 9: remove the invisible character/],
   ])(
     'the error for the invalid config file %j does not quote its content, which may include an auth token',
     (text, message) => {
