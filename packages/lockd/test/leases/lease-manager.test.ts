@@ -2,7 +2,7 @@ import { withGrace } from '@lockd/client/protocol';
 import { nodeId } from '@lockd/raft';
 import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { DeadlineHeap } from '../../src/leases/deadline-heap.ts';
+import { DeadlineHeap } from '../../src/leases/deadline-queue.ts';
 import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../../src/leases/lease-manager.ts';
 import { type Command, OP, type Options } from '../../src/lock-table/commands/definitions.ts';
 import { MINUTE_MS } from '../../src/lock-table/state/completions.ts';

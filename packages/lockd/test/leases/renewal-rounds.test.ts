@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { DeadlineHeap } from '../../src/leases/deadline-heap.ts';
+import { DeadlineHeap } from '../../src/leases/deadline-queue.ts';
 import { RenewalQueue } from '../../src/leases/renewal-queue.ts';
 
 test('DeadlineHeap returns deadlines in order after cleanUp() has removed its root', () => {

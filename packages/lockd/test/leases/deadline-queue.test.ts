@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { DeadlineHeap, type Timed } from '../../src/leases/deadline-heap.ts';
+import { DeadlineHeap, type Timed } from '../../src/leases/deadline-queue.ts';
 
 const COUNT = 60_000;
 const isKept = ({ dueMs }: Timed): boolean => dueMs % 3 === 0;
