@@ -1,13 +1,15 @@
 import type { Instant } from './clock.ts';
 
-/**
- * An entry of a `DeadlineHeap`: a callback that runs at `dueMs`, unless it is removed first. It is in at most one heap.
- */
-export interface Deadline {
+/** An entry of a `DeadlineHeap`. It is in at most one heap. */
+export interface HeapEntry {
   /** When the deadline is due, on the monotonic clock. Must not change while the deadline is in a heap. */
   dueMs: number;
   /** The entry's index in its heap, or -1 if it is in none. The heap maintains it. */
   heapIndex: number;
+}
+
+/** A callback that runs at `dueMs`, unless it is removed first. */
+export interface Deadline extends HeapEntry {
   /** Called when the deadline is due. It has been removed from the heap, and may add itself again. */
   onDue(now: Instant): void;
 }
@@ -28,19 +30,19 @@ export class Alarm implements Deadline {
 }
 
 /** A binary min-heap of deadlines. Each element stores its index, so that removing one is as cheap as adding it. */
-export class DeadlineHeap {
-  readonly #items: Deadline[] = [];
+export class DeadlineHeap<Entry extends HeapEntry = Deadline> {
+  readonly #items: Entry[] = [];
 
   get size(): number {
     return this.#items.length;
   }
 
   /** The earliest deadline, or undefined. */
-  get first(): Deadline | undefined {
+  get first(): Entry | undefined {
     return this.#items[0];
   }
 
-  add(item: Deadline, dueMs: number): void {
+  add(item: Entry, dueMs: number): void {
     this.remove(item);
     item.dueMs = dueMs;
     this.#items.push(item);
@@ -48,7 +50,7 @@ export class DeadlineHeap {
   }
 
   /** Removes `item`. Does nothing if it is not in this heap. */
-  remove(item: Deadline): void {
+  remove(item: Entry): void {
     const index = item.heapIndex;
     if (index < 0 || this.#items[index] !== item) return;
     item.heapIndex = -1;
@@ -60,26 +62,27 @@ export class DeadlineHeap {
   }
 
   /** Removes and returns the earliest deadline that is due. */
-  takeDue(nowMs: number): Deadline | undefined {
+  takeDue(nowMs: number): Entry | undefined {
     const first = this.#items[0];
     if (first === undefined || first.dueMs > nowMs) return undefined;
     this.remove(first);
     return first;
   }
 
-  /** Removes and returns all deadlines, in no order. */
-  takeAll(): Deadline[] {
-    const items = this.#items.splice(0);
+  /** Removes and returns up to `count` deadlines, in no order. */
+  takeAny(count: number): Entry[] {
+    // Removing entries from the end of the array keeps the heap property.
+    const items = this.#items.splice(Math.max(0, this.#items.length - count));
     for (const item of items) item.heapIndex = -1;
     return items;
   }
 
-  #up(item: Deadline, from: number): void {
+  #up(item: Entry, from: number): void {
     const items = this.#items;
     let index = from;
     while (index > 0) {
       const parentIndex = (index - 1) >> 1;
-      const parent = items[parentIndex] as Deadline;
+      const parent = items[parentIndex] as Entry;
       if (parent.dueMs <= item.dueMs) break;
       items[index] = parent;
       parent.heapIndex = index;
@@ -89,14 +92,14 @@ export class DeadlineHeap {
     item.heapIndex = index;
   }
 
-  #down(item: Deadline, from: number): void {
+  #down(item: Entry, from: number): void {
     const items = this.#items;
     const length = items.length;
     let index = from;
     for (;;) {
       let childIndex = index * 2 + 1;
       if (childIndex >= length) break;
-      let child = items[childIndex] as Deadline;
+      let child = items[childIndex] as Entry;
       const right = items[childIndex + 1];
       if (right !== undefined && right.dueMs < child.dueMs) {
         child = right;

@@ -2,7 +2,7 @@ import { withGrace } from '@lockd/client/protocol';
 import { nodeId } from '@lockd/raft';
 import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { DeadlineHeap } from '../../src/leases/deadline-queue.ts';
+import { DeadlineQueue } from '../../src/leases/deadline-queue.ts';
 import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../../src/leases/lease-manager.ts';
 import { type Command, OP, type Options } from '../../src/lock-table/commands/definitions.ts';
 import { MINUTE_MS } from '../../src/lock-table/state/completions.ts';
@@ -518,7 +518,7 @@ describe('large numbers of deadlines', () => {
     leader.pass(10_000);
     for (let session = 1; session < 20_000; session++) leader.renew(session, 2);
     leader.pass(KEPT_MS - 10_000);
-    const looks = vi.spyOn(DeadlineHeap.prototype, 'takeFirst');
+    const looks = vi.spyOn(DeadlineQueue.prototype, 'takeFirst');
     const ends = [1, 2, 3, 4].flatMap(() => {
       const commands = leader.due();
       expect(looks.mock.calls.length).toBeLessThanOrEqual(5000);

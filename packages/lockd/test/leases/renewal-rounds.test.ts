@@ -1,17 +1,18 @@
 import { expect, test } from 'vitest';
-import { DeadlineHeap } from '../../src/leases/deadline-queue.ts';
+import { DeadlineQueue } from '../../src/leases/deadline-queue.ts';
 import { RenewalQueue } from '../../src/leases/renewal-queue.ts';
 
-test('DeadlineHeap returns deadlines in order after cleanUp() has removed its root', () => {
-  const heap = new DeadlineHeap<{ dueMs: number; isOver: boolean }>();
+test('DeadlineQueue returns deadlines in order after cleanUp() has removed its root', () => {
+  const heap = new DeadlineQueue<{ dueMs: number; heapIndex: number; isOver: boolean }>();
   // The clean-up removes the root. Of its two children, the later deadline comes first in the array.
   for (const [dueMs, isOver] of [
     [0, true],
     [600_000, false],
     [5000, false],
   ] as const)
-    heap.add({ dueMs, isOver });
-  for (let place = 0; place < 3000; place++) heap.add({ dueMs: 1_000_000 + place, isOver: place % 3 !== 1 });
+    heap.add({ dueMs, heapIndex: -1, isOver });
+  for (let place = 0; place < 3000; place++)
+    heap.add({ dueMs: 1_000_000 + place, heapIndex: -1, isOver: place % 3 !== 1 });
   for (let ended = 0; ended < 2000; ended++) heap.noteEnded();
   heap.cleanUp((entry) => !entry.isOver);
   let before = -1;
