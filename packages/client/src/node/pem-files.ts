@@ -17,7 +17,7 @@ const BEGIN_CERTIFICATE = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----/g;
 const UP_TO_END = /.*?-----END [A-Z\d ]*CERTIFICATE-----[^\n]*\n?/gsy;
 const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]+-----|$)/s;
 const PLAIN_PEM =
-  'save it as UTF-8, without indentation or empty lines, with real line breaks instead of \\n, and with each BEGIN and END on a line of its own';
+  'save it as UTF-8, without indentation or empty lines, with real line breaks (LF or CRLF) instead of \\n, and with each BEGIN and END on a line of its own';
 
 /** Returns the certificates of a PEM file up to the first unreadable one, after which OpenSSL silently ignores all. */
 export function certificatesIn(pem: string | Buffer = ''): X509Certificate[] {
