@@ -14,7 +14,7 @@ const KEPT = join(root, 'jepsen-style-tests/releases/types.tar.gz');
 /** Types whose objects only lockd creates, from parts that it does not export. */
 const HANDLES = ['Election', 'Latch', 'LockClient', 'Semaphore', 'WebLockManager', 'OpenDriver', 'ManualDriver'];
 
-/** The entry points that the manual tells users not to import. */
+/** The entry points of the last release that its manual tells users not to import. */
 const INTERNAL = /\/(?:service|protocol|clock|system)$|^@lockd\/client\/node$/;
 
 /** The breaks of this release, each with a text of its upgrade step in the changelog. Empty it after a release. */

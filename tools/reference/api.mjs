@@ -17,8 +17,7 @@ const SIGNATURE_COLUMNS = 90;
 /** `entries` has the source file of each entry point of `lockd`, by name. */
 export async function apiPages(entries) {
   // The order matters: a type is documented under the first entry point that exports or uses it.
-  // `lockd/service` is internal, and has no page.
-  const { client: clientFile, service: _, ...files } = entries;
+  const { client: clientFile, ...files } = entries;
   const modules = await convert({ client: clientFile, ...files });
   showEachUnderTick(modules[0]);
   // Also document the types that are used but not exported. The loop visits what it adds.

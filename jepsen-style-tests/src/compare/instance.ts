@@ -1,8 +1,15 @@
 import type { LockClient } from '@lockd/client';
 import { EMBEDDING } from '@lockd/client/node';
 import { type Chance, SimulatedProcess } from '@lockd/raft/testing';
-import { Controller, type MemberStore, simulatedTransport } from 'lockd/service';
-import { Clustered, type Election, type HostedInstance, type Machine } from 'lockd/simulator';
+import {
+  Clustered,
+  Controller,
+  type Election,
+  type HostedInstance,
+  type Machine,
+  type MemberStore,
+  simulatedTransport,
+} from 'lockd/service';
 import { type ControllerEnvironment, clientUrlAt, dialerOf, PORT } from '../sim/embedded/context.ts';
 import { type InstanceConfiguration, startServer } from '../sim/embedded/instance-thread.ts';
 import type { Volume } from '../sim/embedded/volume.ts';

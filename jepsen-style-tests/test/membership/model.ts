@@ -3,7 +3,7 @@
  * abstract, and every disk ends with its instance. There are no partitions, failure domains or restarts.
  */
 import { type NodeId, nodeId } from '@lockd/raft';
-import { type MembershipPolicy, timing } from 'lockd/simulator';
+import { type MembershipPolicy, timing } from 'lockd/service';
 
 export type Policy = typeof MembershipPolicy;
 

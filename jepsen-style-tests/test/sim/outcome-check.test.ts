@@ -1,7 +1,6 @@
 import { type HeldLock, type LockClient, LockdError } from '@lockd/client';
 import type { ClientMessage, Outcome } from '@lockd/client/protocol';
-import { type Command, OP } from 'lockd/service';
-import { keyHashOf } from 'lockd/simulator';
+import { type Command, keyHashOf, OP } from 'lockd/service';
 import { expect, test } from 'vitest';
 import { CallSpy } from '../../src/sim/service/call-spy.ts';
 import { LogEffects } from '../../src/sim/service/log-effects.ts';

@@ -1,16 +1,17 @@
 import { type ConnectOptions, type HeldLock, type LockClient, LockdError } from '@lockd/client';
 import { type Chance, SimulatedProcess } from '@lockd/raft/testing';
 import type { EmbeddedClient } from 'lockd';
-import { clientRandom, simulatedTransport } from 'lockd/service';
 import {
   Clustered,
   type ClusterPeers,
+  clientRandom,
   connectTo,
   type Election,
   type HostedInstance,
   type Machine,
   referenceInstance,
-} from 'lockd/simulator';
+  simulatedTransport,
+} from 'lockd/service';
 import type { Journal } from '../../soak/journal.ts';
 import { workloadTime } from '../service/workload-time.ts';
 import { dialerOf, POD_TTL_MS, PORT, type PodSetup, type Surroundings } from './context.ts';

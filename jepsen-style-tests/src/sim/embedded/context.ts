@@ -1,7 +1,6 @@
 /** What the parts of a simulated machine share. */
 import type { SimulatedProcess } from '@lockd/raft/testing';
-import { type Controller, type Party, SUBPROTOCOL_CONTROL } from 'lockd/service';
-import type { Machine } from 'lockd/simulator';
+import { type Controller, type Machine, type Party, SUBPROTOCOL_CONTROL } from 'lockd/service';
 import { wallClockOf } from '../service/restores/machine.ts';
 import { workloadTime } from '../service/workload-time.ts';
 import type { RunParts } from '../world/run.ts';

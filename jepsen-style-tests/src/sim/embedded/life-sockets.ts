@@ -1,5 +1,5 @@
 import type { SimulatedProcess } from '@lockd/raft/testing';
-import type { LifeSystem } from 'lockd/simulator';
+import type { LifeSystem } from 'lockd/service';
 
 /** The folder `life` of a data directory, with the kernel's view of its sockets. */
 export class LifeSockets {

@@ -1,5 +1,4 @@
-import { Internet, type Party } from 'lockd/service';
-import type { Resolver } from 'lockd/simulator';
+import { Internet, type Party, type Resolver } from 'lockd/service';
 
 /** A host that never answers. */
 const NOWHERE = 'nowhere';

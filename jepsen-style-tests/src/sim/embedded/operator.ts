@@ -1,7 +1,6 @@
 import { type AdminAnswer, REPLY, TYPE } from '@lockd/client/protocol';
 import { SimulatedProcess } from '@lockd/raft/testing';
-import { InitError, type InitRequest, type InitResult, initCluster } from 'lockd/service';
-import type { Backup } from 'lockd/simulator';
+import { type Backup, InitError, type InitRequest, type InitResult, initCluster } from 'lockd/service';
 import { RawLink } from '../service/raw-link.ts';
 import { Violation } from '../world/violation.ts';
 import { dialerOf, POD_TTL_MS, PORT } from './context.ts';

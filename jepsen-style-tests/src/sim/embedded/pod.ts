@@ -1,6 +1,5 @@
 import { type Chance, SimulatedProcess } from '@lockd/raft/testing';
-import { type Controller, LATEST_LEVEL } from 'lockd/service';
-import type { HostedInstance } from 'lockd/simulator';
+import { type Controller, type HostedInstance, LATEST_LEVEL } from 'lockd/service';
 import { Application } from './application.ts';
 import { clientUrlAt, type PodSetup, type Surroundings } from './context.ts';
 import { type InstanceConfiguration, type InstanceThread, startServer } from './instance-thread.ts';

@@ -1,5 +1,5 @@
 /** Scenarios for orderly stops: with `minVoters: 3`, and with the logs that leavers keep. */
-import { timing } from 'lockd/simulator';
+import { timing } from 'lockd/service';
 import { expectThat, Violation } from '../world/violation.ts';
 import type { Fleet, Scenario } from './fleet.ts';
 import { SHORT_PAUSE_MS } from './operator.ts';

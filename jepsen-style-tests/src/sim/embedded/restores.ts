@@ -1,7 +1,6 @@
 /** `lockd init --from`, with faults at its steps. */
 import { SimulatedProcess } from '@lockd/raft/testing';
-import { InitError, type InitRequest } from 'lockd/service';
-import type { Backup } from 'lockd/simulator';
+import { type Backup, InitError, type InitRequest } from 'lockd/service';
 import { expectThat, Violation } from '../world/violation.ts';
 import type { Fleet, Scenario } from './fleet.ts';
 import { type InitRun, SHORT_PAUSE_MS } from './operator.ts';

@@ -1,5 +1,5 @@
 import type { Chance, SimulatedProcess, World } from '@lockd/raft/testing';
-import type { Pod as ApiPod, PodApi, PodListener, PodQuery } from 'lockd/simulator';
+import type { Pod as ApiPod, PodApi, PodListener, PodQuery } from 'lockd/service';
 import type { RunParts } from '../world/run.ts';
 
 const TIMEOUT_MS = 5000;

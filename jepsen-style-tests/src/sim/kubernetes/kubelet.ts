@@ -1,5 +1,5 @@
 import type { Chance, SimulatedProcess } from '@lockd/raft/testing';
-import { findOwnPod, openPodController, type PodApi } from 'lockd/simulator';
+import { findOwnPod, openPodController, type PodApi } from 'lockd/service';
 import { clientUrlAt, type PodSetup } from '../embedded/context.ts';
 import type { Fleet } from '../embedded/fleet.ts';
 import type { Pod } from '../embedded/pod.ts';

@@ -1,5 +1,5 @@
 import type { HeldLock, LockClient } from '@lockd/client';
-import { keyHashOf } from 'lockd/simulator';
+import { keyHashOf } from 'lockd/service';
 import type { CallRecord, OutcomeCheck } from './outcome-check.ts';
 
 type Method = (...args: unknown[]) => unknown;

@@ -1,6 +1,5 @@
 import type { World } from '@lockd/raft/testing';
-import { COMMAND, type Command, OP, OPCODE } from 'lockd/service';
-import type { KeyedAnswer } from 'lockd/simulator';
+import { COMMAND, type Command, type KeyedAnswer, OP, OPCODE } from 'lockd/service';
 
 /** The log entry that has applied a request, and the time of its commit. */
 export interface Effect {

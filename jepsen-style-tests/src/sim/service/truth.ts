@@ -3,13 +3,13 @@ import {
   COMMAND,
   type Command,
   decodeCommand,
+  type KeyedAnswer,
   LockTable,
   OP,
   OPCODE,
   SESSION_COMMAND,
   type TableSink,
 } from 'lockd/service';
-import type { KeyedAnswer } from 'lockd/simulator';
 import type { Counters } from '../world/counters.ts';
 import { Violation } from '../world/violation.ts';
 import { type KnownRequest, knownRequest } from './known-request.ts';

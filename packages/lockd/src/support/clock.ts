@@ -1,4 +1,4 @@
-import type { Clock as RaftClock } from '@lockd/raft/clock';
+import type { Clock as RaftClock } from '@lockd/raft/node';
 import { applicationTimeOf, systemTimeOf, type TimeSource } from './fake-timers.ts';
 
 /** Time and event loop scheduling. All code in this package that needs either receives a `Clock`. */

@@ -1,8 +1,7 @@
 /**
  * `@lockd/raft/system`: helpers for the process and the file system. Importing it loads neither Raft nor LevelDB.
  *
- * @internal This entry point gets no new exports. See docs/operate/stability.md.
- * @packageDocumentation
+ * This entry point is not published, so it may change.
  */
 
 import { fdatasync, fsync } from 'node:fs';

@@ -1,6 +1,6 @@
 /** Compares what `lockd why` reports with the requests that the programs have made. */
 import type { LockClient } from '@lockd/client';
-import { chainFrom, explain } from 'lockd/simulator';
+import { chainFrom, explain } from 'lockd/service';
 import { Violation } from '../../world/violation.ts';
 import type { Observer } from './observer.ts';
 import type { Wait } from './scope.ts';
