@@ -1,5 +1,4 @@
 /** Parses and validates client addresses. */
-
 import { isDnsEndpoint, withoutSecrets } from './endpoints.ts';
 import { printable, printableJson } from './printable.ts';
 import { listed } from './settings-file.ts';
