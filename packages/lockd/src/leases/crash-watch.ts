@@ -9,21 +9,8 @@ import type { Session } from '../lock-table/state/session.ts';
 import type { Clock } from '../support/clock.ts';
 import { EarliestTimer } from '../support/earliest-timer.ts';
 import { type Proposer, proposeEncoded } from '../support/proposer.ts';
+import type { CrashAnswer, CrashReport } from './crash-report.ts';
 import type { LeaseManager } from './lease-manager.ts';
-
-/** What a probe has found in a data directory. `ended` is proved, but only to the leader of `term`. */
-export interface CrashReport {
-  readonly suspected: readonly string[];
-  readonly ended: readonly string[];
-  readonly term: number;
-}
-
-/** The suspected lives that have a session, and those of them with a session that is connected to the leader. */
-export interface CrashAnswer {
-  readonly lives: readonly string[];
-  readonly connected: readonly string[];
-  readonly term: number;
-}
 
 export interface CrashWatchDependencies {
   readonly clock: Clock;

@@ -2,7 +2,7 @@ import { connectFor } from '@lockd/client/for-embed';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { CONTRADICTED_MS, WITNESS_SCAN_MS } from '../../../../src/cluster/timing.ts';
-import { MAX_LIVES } from '../../../../src/embed/discovery/control-table.ts';
+import { MAX_LIVES } from '../../../../src/leases/crash-report.ts';
 import { addressOf } from '../../../../src/embed/discovery/protocol.ts';
 import { CrashWitness } from '../../../../src/embed/worker-thread/member/crash-witness.ts';
 import { LockTable } from '../../../../src/lock-table/lock-table.ts';
