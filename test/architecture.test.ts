@@ -38,7 +38,7 @@ describe('this repository', () => {
         /^packages\/(client|lockd|raft)\/src\//.test(path) &&
         /^(?!\s*(\/?\*|\/\/)).*(emitWarning|console\??\.warn)/m.test(text),
     );
-    expect(emitters.map(([path]) => path)).toEqual(['packages/client/src/protocol/warn.ts']);
+    expect(emitters.map(([path]) => path)).toEqual(['packages/client/src/warnings/warn.ts']);
   });
 
   test('the repository has no to-do comments, machine-specific paths, focused tests or replaced methods', () => {

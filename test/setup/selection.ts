@@ -10,7 +10,7 @@ export const thorough = [
   'packages/lockd/test/cli/full-node.test.ts',
   'packages/lockd/test/cli/commands/{backup,reservations}.test.ts',
   'packages/lockd/test/embed/thread-bridge/not-admitted.test.ts',
-  'packages/lockd/test/embed/worker-thread/member/crash-witness.test.ts',
+  'packages/lockd/test/crashes/crash-witness.test.ts',
   'packages/lockd/test/lock-table/state/queue-index.test.ts',
   'packages/lockd/test/node/{disk-handover,replace,scaling}.test.ts',
   'packages/lockd/test/testing/{coming-from,scheduler-recipes}.test.ts',

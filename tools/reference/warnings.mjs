@@ -2,7 +2,7 @@
 import { built } from './server.mjs';
 
 export async function warningsPage() {
-  const { WARNINGS } = await built('client', 'protocol/warning-codes');
+  const { WARNINGS } = await built('client', 'warnings/warning-codes');
   return [
     '# Warning codes',
     'lockd emits process warnings of the type `LockdWarning`, or prints them on the console of a browser. With the option `log` of `connect` or `embed`, they go to that logger instead. To silence a process warning, start Node.js with `--disable-warning=CODE`.',

@@ -1,5 +1,5 @@
 import { type HeldLock, type LockClient, LockLost, type ScheduledJob, type Tick } from '@lockd/client';
-import { ticksOf } from '@lockd/client/protocol';
+import { ticksOf } from '@lockd/client/schedule-format';
 import type { Time } from '../clock.ts';
 import type { Random } from '../random.ts';
 import { BATCH, SCHEDULES, type WorkProgress } from './application.ts';

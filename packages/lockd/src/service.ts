@@ -13,6 +13,8 @@ export { type RecoverySource, readDirectory, readDisk, readSource } from './back
 export { backupWithoutSecrets } from './backup/secrets.ts';
 export type * as MembershipPolicy from './cluster/autopilot-policy.ts';
 export * as timing from './cluster/timing.ts';
+export { CrashWitness } from './crashes/crash-witness.ts';
+export type { LifeSystem } from './crashes/life.ts';
 export { Clustered } from './embed/app-thread/several-machines/clustered.ts';
 export type { Election, HostedInstance, Machine } from './embed/app-thread/several-machines/machine.ts';
 export { referenceInstance } from './embed/app-thread/shared-instance.ts';
@@ -27,7 +29,6 @@ export { findOwnPod } from './embed/kubernetes/own-pod.ts';
 export type { Pod, PodApi, PodListener, PodQuery } from './embed/kubernetes/pod.ts';
 export { openListController } from './embed/worker-thread/list/list-platform.ts';
 export { Controller } from './embed/worker-thread/member/controller.ts';
-export { CrashWitness } from './embed/worker-thread/member/crash-witness.ts';
 export type { MemberRecord, MemberStore } from './embed/worker-thread/member/member.ts';
 export { MemberDirectory } from './embed/worker-thread/member/member-directory.ts';
 export { openPodController } from './embed/worker-thread/pod/pod-platform.ts';
@@ -42,7 +43,6 @@ export type { ServiceConfiguration, ServiceEnvironment } from './node/environmen
 export { NodeService, type ServiceAddresses } from './node/node-service.ts';
 export { GATEWAY_LIMITS } from './requests/limits.ts';
 export { keyHashOf } from './requests/validation.ts';
-export type { LifeSystem } from './storage/life.ts';
 export { realClock } from './support/clock.ts';
 export { type FrameSocket, SOCKET_OPEN } from './support/frame-socket.ts';
 export { silentLogger } from './support/log.ts';

@@ -1,6 +1,7 @@
 import { LockdError } from '../errors/errors.ts';
 import { uncertain } from '../errors/outcome.ts';
-import type { Duration, ErrorCode } from '../protocol/index.ts';
+import type { ErrorCode } from '../protocol/index.ts';
+import type { Duration } from '../settings/durations.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 import { checkWait, DEFAULT_WAIT_MS } from './options/lock-options.ts';
 

@@ -1,6 +1,6 @@
 import type { Connection, ConnectionHandler } from '../connection/transport.ts';
 import type { SocketOptions } from '../connection/websocket-transport.ts';
-import { addressFailure } from '../protocol/index.ts';
+import { addressFailure } from '../settings/endpoints.ts';
 
 /** Starts connecting with the platform's WebSocket. Never throws: failures are reported through `handler.onClose`. */
 export function openSocket(

@@ -1,5 +1,6 @@
 import { finalError, type LockdError } from '../errors/errors.ts';
-import { type Hello, PROTOCOL_VERSION, type Welcome, withoutSecrets } from '../protocol/index.ts';
+import { type Hello, PROTOCOL_VERSION, type Welcome } from '../protocol/index.ts';
+import { withoutSecrets } from '../settings/endpoints.ts';
 import type { Clock, Instant } from '../time/clock.ts';
 import { Link, type LinkOwner } from './link.ts';
 import type { Transport } from './transport.ts';

@@ -1,4 +1,5 @@
-import { type Succession, type Welcome, withoutSecrets } from '../protocol/index.ts';
+import type { Succession, Welcome } from '../protocol/index.ts';
+import { withoutSecrets } from '../settings/endpoints.ts';
 
 /**
  * Tracks which cluster the client belongs to. The first cluster ID that a node reports applies until the client

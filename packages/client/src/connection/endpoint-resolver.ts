@@ -1,4 +1,4 @@
-import { thrownText } from '../protocol/index.ts';
+import { thrownText } from '../support/thrown.ts';
 /** Minimum time between two lookups of the endpoints. */
 export const RESOLVE_INTERVAL_MS = 500;
 /**

@@ -9,10 +9,10 @@ import {
   REQUEST,
   type ServerMessage,
   TYPE,
-  thrownText,
   type Welcome,
-  withoutSecrets,
 } from '../protocol/index.ts';
+import { withoutSecrets } from '../settings/endpoints.ts';
+import { thrownText } from '../support/thrown.ts';
 import type { Connection, ConnectionHandler, Transport } from './transport.ts';
 
 /**

@@ -1,7 +1,8 @@
 import { readSecrets, secretTls, withSecureContext } from '#node-only';
 import { openSocket } from '#socket';
 import { invalid } from '../errors/errors.ts';
-import { headersProblem, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '../protocol/index.ts';
+import { SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '../protocol/index.ts';
+import { headersProblem } from '../settings/http.ts';
 import type { Connection, ConnectionHandler, Transport } from './transport.ts';
 
 /**

@@ -2,7 +2,8 @@
  * Most errors arise in a callback of a socket or timer. A public call adds its caller to them only when it rejects,
  * because a stack trace for every call would cost more than the call.
  */
-import { type ErrorCode, printable, shortened } from '../protocol/index.ts';
+import type { ErrorCode } from '../protocol/index.ts';
+import { printable, shortened } from '../support/printable.ts';
 import { isReasonOf, settledAs } from './deferred.ts';
 import { LockdError, LockLost } from './errors.ts';
 import { copyOf } from './outcome.ts';

@@ -1,5 +1,5 @@
 /** Identifies an error of the application without its message, which may contain secrets or differ each time. */
-import { WORD } from '../protocol/schedule-notes.ts';
+import { WORD } from '../schedule-format/schedule-notes.ts';
 
 const BUILT_IN_ERROR = /^(?:Aggregate|Eval|Range|Reference|Syntax|Type|URI)?Error$/;
 const MAX_MINIFIED_LENGTH = 3;

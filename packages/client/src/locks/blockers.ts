@@ -1,6 +1,7 @@
 /** Finds out what blocks a request, so that its timeout error can name the cause. */
 import { ownName, shownHolder } from '../errors/shown.ts';
-import { type ErrorDetail, type HolderInfo, metadataWords, type NameInfo, shortened } from '../protocol/index.ts';
+import type { ErrorDetail, HolderInfo, NameInfo } from '../protocol/index.ts';
+import { metadataWords, shortened } from '../support/printable.ts';
 import { timeText } from '../time/clock.ts';
 
 type Inspect = (wireName: string) => Promise<unknown>;

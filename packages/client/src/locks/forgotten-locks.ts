@@ -1,4 +1,4 @@
-import { warnOnce } from '../protocol/index.ts';
+import { warnOnce } from '../warnings/warn.ts';
 import type { Hold } from './hold.ts';
 
 /** Maximum number of locks tracked at once, which bounds the cost under high throughput. */

@@ -1,4 +1,4 @@
-import { tokensIn } from '../protocol/index.ts';
+import { tokensIn } from '../settings/tokens.ts';
 import { readTextFile } from './text-file.ts';
 
 /**

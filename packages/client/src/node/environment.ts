@@ -1,5 +1,7 @@
 import type { EnvironmentSettings } from '../api/connect/target.ts';
-import { fileFailure, parseSettings, readHeaders, settingIn, variableName } from '../protocol/index.ts';
+import { fileFailure } from '../settings/file-failure.ts';
+import { readHeaders } from '../settings/http.ts';
+import { parseSettings, settingIn, variableName } from '../settings/settings-file.ts';
 import { takesSecretVariable } from './secret.ts';
 import { readTextFile } from './text-file.ts';
 import { tlsInFiles } from './tls-files.ts';

@@ -10,7 +10,8 @@ import {
   sign,
 } from 'node:crypto';
 import type { SecureContext } from 'node:tls';
-import { isDnsEndpoint, passwordIn, readEndpoints, SECRET_SERVER_NAME } from '../protocol/index.ts';
+import { passwordIn, readEndpoints } from '../settings/client-urls.ts';
+import { isDnsEndpoint, SECRET_SERVER_NAME } from '../settings/endpoints.ts';
 
 /** A secret must be long, because an attacker who has a certificate can test guesses offline. */
 const MIN_SECRET_LENGTH = 32;

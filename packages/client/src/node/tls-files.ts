@@ -1,7 +1,8 @@
 import { readFileSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { fileFailure, warn } from '../protocol/index.ts';
+import { fileFailure } from '../settings/file-failure.ts';
 import { realClock, warningClockOf } from '../time/clock.ts';
+import { warn } from '../warnings/warn.ts';
 import { type PemParts, type PemProblem, pemProblem } from './pem-files.ts';
 
 type Part = keyof PemParts<unknown>;

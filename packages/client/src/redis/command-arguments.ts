@@ -1,6 +1,6 @@
 /** Reads the arguments of Redis commands, in the forms of ioredis and of node-redis. */
 import { invalid, LockdError } from '../errors/errors.ts';
-import { printable } from '../protocol/index.ts';
+import { printable } from '../support/printable.ts';
 import type { RedisKeys } from './old-redis.ts';
 
 /** Converts the options object that a command has in node-redis 4 and later to plain arguments. */

@@ -1,5 +1,5 @@
 /** The Redis commands that the adapter serves, and the names of those that it refuses. */
-import { printable } from '../protocol/index.ts';
+import { printable } from '../support/printable.ts';
 import {
   counted,
   durationOfSet,

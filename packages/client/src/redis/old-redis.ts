@@ -1,6 +1,6 @@
 import type { RedisPort } from '../api/redis-port.ts';
 import { LockdError } from '../errors/errors.ts';
-import { thrownText } from '../protocol/index.ts';
+import { thrownText } from '../support/thrown.ts';
 
 /** Runs a script in Redis. It sends the command before it returns, and never throws. */
 export type Evaluate = (lua: string, keys: readonly string[], args: readonly string[]) => Promise<unknown>;

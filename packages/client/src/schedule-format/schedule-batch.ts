@@ -2,7 +2,7 @@
  * The field `each` of an `exists` note: `STEP/STATE/DONE/FAILED/TOTAL/TICK/TOKEN`, followed by `/runNow` for a `runNow()`
  * that has not succeeded. Later releases may append parts.
  */
-import type { ScheduleBatch } from './schedule-list.ts';
+import type { ScheduleBatch } from '../protocol/schedule-list.ts';
 
 /** `step` is in the form of `canonicalName`. `token` is the fencing token of the run. */
 export interface NotedBatch extends Omit<ScheduleBatch, 'isOfFailedRunNow'> {

@@ -1,5 +1,5 @@
 /** Reads a schedule's pause from the state of its lock. */
-import type { CompletionInfo, NameInfo } from './messages.ts';
+import type { CompletionInfo, NameInfo } from '../protocol/messages.ts';
 import { HOLD_METADATA, notesOf, type PausedNote } from './schedule-notes.ts';
 import { isFreshStart, MAX_SKEW_MS } from './schedule-records.ts';
 

@@ -18,7 +18,7 @@
  * Data of format 3 can also have `skipped` and `missed` without `next`. `schedule-notes.ts` has the other records.
  */
 // oxlint-disable no-restricted-globals -- `Date` only converts times here, and never reads the clock.
-import type { NameInfo } from './messages.ts';
+import type { NameInfo } from '../protocol/messages.ts';
 
 /** One attempt to run a schedule's job for one tick. Times are milliseconds since the Unix epoch. */
 export interface TickRun {

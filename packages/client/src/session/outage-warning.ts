@@ -1,6 +1,6 @@
 import type { Connector } from '../connection/connector.ts';
-import { warn } from '../protocol/index.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
+import { warn } from '../warnings/warn.ts';
 
 /** Much longer than a failover, which `connectTimeout` need not be. */
 const OUTAGE_SECONDS = 10;

@@ -2,8 +2,8 @@
 import type { Connector } from '../connection/connector.ts';
 import { slowWriteText } from '../connection/last-failure.ts';
 import type { Link } from '../connection/link.ts';
-import { warn } from '../protocol/index.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
+import { warn } from '../warnings/warn.ts';
 import type { Session } from './session.ts';
 
 /**

@@ -1,6 +1,7 @@
 /** Parses and validates client addresses. */
+
+import { printable, printableJson } from '../support/printable.ts';
 import { isDnsEndpoint, withoutSecrets } from './endpoints.ts';
-import { printable, printableJson } from './printable.ts';
 import { listed } from './settings-file.ts';
 
 /** Every runtime has `URL`, but this folder compiles without runtime types. */

@@ -1,8 +1,9 @@
 /**
  * Validates extra headers for the WebSocket handshake, and explains HTTP responses that are not the expected upgrade.
  */
+
+import { printable, printableJson, shortened } from '../support/printable.ts';
 import { withoutSecrets } from './endpoints.ts';
-import { printable, printableJson, shortened } from './printable.ts';
 
 export type HttpHeaders = Readonly<Record<string, string>>;
 

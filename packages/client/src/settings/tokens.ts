@@ -1,4 +1,4 @@
-import { MAX_CREDENTIALS_LENGTH } from './limits.ts';
+import { MAX_CREDENTIALS_LENGTH } from '../protocol/limits.ts';
 import { withoutQuotes } from './settings-file.ts';
 
 /** A non-empty line of an auth token file. */

@@ -1,4 +1,4 @@
-import type { WarningClock } from '../protocol/warn.ts';
+import type { WarningClock } from '../warnings/warn.ts';
 
 /**
  * One point in time, read from both the monotonic clock and the wall clock. Neither is enough alone: the monotonic

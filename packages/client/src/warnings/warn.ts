@@ -2,8 +2,8 @@
  * Every warning is one of two kinds. A mistake stays until somebody changes the program, so `warnOnce` reports it once.
  * An event can happen again, so `warn` reports it each time, with a rate limit and a count.
  */
-import type { ErrorCode } from './error-codes.ts';
-import { abridged, printable } from './printable.ts';
+import type { ErrorCode } from '../protocol/error-codes.ts';
+import { abridged, printable } from '../support/printable.ts';
 import type { WarningCode } from './warning-codes.ts';
 
 /** For each code, so that many warnings of one code cannot hide those of another. */

@@ -1,6 +1,6 @@
 import { type ConnectOptions, connect, type EndpointsFunction, endpointsFrom } from '@lockd/client';
 import { describe, expect, test } from 'vitest';
-import { readEndpoints } from '../../src/protocol/index.ts';
+import { readEndpoints } from '../../src/settings/client-urls.ts';
 import { ScriptedCluster } from '../support/scripted-cluster.ts';
 import { outcome } from '../support/setup.ts';
 import { fixedRandom, World } from '../support/world.ts';

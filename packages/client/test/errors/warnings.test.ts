@@ -2,9 +2,9 @@ import { runInNewContext } from 'node:vm';
 import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { warnOfError, warnOfListenerError } from '../../src/errors/warnings.ts';
-import { thrownText, warn, warnOnce } from '../../src/protocol/index.ts';
-import { flushWarnings } from '../../src/protocol/warn.ts';
+import { thrownText } from '../../src/support/thrown.ts';
 import { realClock, warningClockOf } from '../../src/time/clock.ts';
+import { flushWarnings, warn, warnOnce } from '../../src/warnings/warn.ts';
 import { connected, soon } from '../support/setup.ts';
 
 const refused = Object.assign(new Error('connection refused'), { code: 'ECONNREFUSED' });

@@ -1,6 +1,6 @@
+import { durationMs } from '@lockd/client/portable';
 import {
   canonicalName,
-  durationMs,
   escapeLoneSurrogates,
   msgpackCodec,
   nameProblem,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { noteKey, noteOf } from '../../src/protocol/index.ts';
+import { noteKey, noteOf } from '../../src/schedule-format/schedule-notes.ts';
 
 const TICK = '2027-03-01T03:00:00.000Z';
 const NOTE = { type: 'exists', next: Date.parse(TICK), pattern: '0 3 * * * UTC' } as const;

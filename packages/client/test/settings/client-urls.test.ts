@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { passwordIn, readEndpoints } from '../../src/protocol/index.ts';
+import { passwordIn, readEndpoints } from '../../src/settings/client-urls.ts';
 
 describe('parsing endpoints', () => {
   test.each<[string | string[], string[]]>([

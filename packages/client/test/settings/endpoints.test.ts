@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { addressFailure, oneAtATime, withoutSecrets } from '../../src/protocol/endpoints.ts';
+import { addressFailure, oneAtATime, withoutSecrets } from '../../src/settings/endpoints.ts';
 
 test('concurrent DNS lookups of one name share a query, so that a hanging name does not block others', () => {
   const asked: { readonly name: string; readonly answer: (address: string) => void }[] = [];

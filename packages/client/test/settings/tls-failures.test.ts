@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { tlsFailureOf, tlsProblem } from '../../src/protocol/endpoints.ts';
+import { tlsFailureOf, tlsProblem } from '../../src/settings/endpoints.ts';
 
 test.each([
   ['ERR_SSL_WRONG_VERSION_NUMBER', 'SSL routines:ssl3_get_record:wrong version number', 'not-tls'],

@@ -1,4 +1,5 @@
-import { printable, withGrace } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
+import { withGrace } from '@lockd/client/protocol';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { durationText } from '../support/duration-text.ts';
 

@@ -1,4 +1,5 @@
-import { type AdminAnswer, printableJson, withoutSecrets } from '@lockd/client/protocol';
+import { printableJson, withoutSecrets } from '@lockd/client/portable';
+import type { AdminAnswer } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import { membersOf } from '@lockd/raft';
 import { clientUrlProblem, hostPortProblem } from '../config/addresses.ts';

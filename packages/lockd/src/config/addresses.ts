@@ -1,7 +1,7 @@
 import { isIPv6 } from 'node:net';
-import { hostProblem, urlProblem, webSocketUrl } from '@lockd/client/protocol';
+import { hostProblem, urlProblem, webSocketUrl } from '@lockd/client/portable';
 
-export { clientUrlProblem } from '@lockd/client/protocol';
+export { clientUrlProblem } from '@lockd/client/portable';
 
 /** An address to listen on. */
 export interface HostPort {

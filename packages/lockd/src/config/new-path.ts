@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { printableJson } from '@lockd/client/protocol';
+import { printableJson } from '@lockd/client/portable';
 
 /** Parts of a new path that are almost always a mistake, each with its remedy. */
 const MISTAKES: readonly (readonly [odd: RegExp, remedy: string])[] = [

@@ -1,5 +1,7 @@
-import { HOLD_METADATA, withGrace } from '@lockd/client/protocol';
+import { withGrace } from '@lockd/client/protocol';
+import { HOLD_METADATA } from '@lockd/client/schedule-format';
 import type { TurnSchedule } from '@lockd/raft/node';
+import type { LeaseManager } from '../leases/lease-manager.ts';
 import { encodeCommand } from '../lock-table/commands/command.ts';
 import { type Command, defaultOptions, OP, OPTION, shortestOptions } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
@@ -10,7 +12,6 @@ import type { Clock } from '../support/clock.ts';
 import { EarliestTimer } from '../support/earliest-timer.ts';
 import { type Proposer, proposeEncoded } from '../support/proposer.ts';
 import type { CrashAnswer, CrashReport } from './crash-report.ts';
-import type { LeaseManager } from './lease-manager.ts';
 
 export interface CrashWatchDependencies {
   readonly clock: Clock;

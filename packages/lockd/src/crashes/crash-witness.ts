@@ -1,9 +1,9 @@
-import { CONTRADICTED_MS, MAX_REPEAT_MS, WITNESS_SCAN_MS } from '../../../cluster/timing.ts';
-import type { CrashProbe } from '../../../leases/crash-prober.ts';
-import { type CrashAnswer, type CrashReport, MAX_LIVES } from '../../../leases/crash-report.ts';
-import { createCrashProbe, type LifeSystem } from '../../../storage/life.ts';
-import { type Clock, sleep } from '../../../support/clock.ts';
-import type { Logger } from '../../../support/log.ts';
+import { CONTRADICTED_MS, MAX_REPEAT_MS, WITNESS_SCAN_MS } from '../cluster/timing.ts';
+import { type Clock, sleep } from '../support/clock.ts';
+import type { Logger } from '../support/log.ts';
+import type { CrashProbe } from './crash-prober.ts';
+import { type CrashAnswer, type CrashReport, MAX_LIVES } from './crash-report.ts';
+import { createCrashProbe, type LifeSystem } from './life.ts';
 
 /** The kernel may close a killed process's connection just before its life socket. */
 const MIN_PAUSE_MS = 5;

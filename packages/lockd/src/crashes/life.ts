@@ -22,11 +22,11 @@ import {
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import type { CrashProbe } from '../leases/crash-prober.ts';
+import { dial, shortPath, WRITABLE_BY_ALL } from '../hosting/directory-socket.ts';
+import { ownerOf } from '../storage/directory-owner.ts';
+import { bootId } from '../storage/local-machine.ts';
 import { realClock } from '../support/clock.ts';
-import { ownerOf } from './directory-owner.ts';
-import { dial, shortPath, WRITABLE_BY_ALL } from './directory-socket.ts';
-import { bootId } from './local-machine.ts';
+import type { CrashProbe } from './crash-prober.ts';
 
 const FOLDER = 'life';
 const SOCKET_NAME = /^[\da-f]{16}$/;

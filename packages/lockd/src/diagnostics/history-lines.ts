@@ -4,7 +4,9 @@
  * Any time that no span covers is a gap, so crashes, failed writes and deleted files need no record of their own. Only
  * the removal of one share's holds is recorded, in a third kind of line.
  */
-import { type HoldInfo, isLossCause, type PastHold, type Period, printableJson } from '@lockd/client/protocol';
+
+import { printableJson } from '@lockd/client/portable';
+import { type HoldInfo, isLossCause, type PastHold, type Period } from '@lockd/client/protocol';
 import { covers } from '../security/credential.ts';
 import { commonPrefix, type Exceptions, NameCover } from './name-cover.ts';
 

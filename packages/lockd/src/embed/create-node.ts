@@ -1,5 +1,5 @@
 import { adaptLogger, isTypo, meantName } from '@lockd/client/internal';
-import { warnOnce } from '@lockd/client/protocol';
+import { warnOnce } from '@lockd/client/portable';
 import { newPathProblem } from '../config/new-path.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
 import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';

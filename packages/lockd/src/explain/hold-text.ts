@@ -1,5 +1,6 @@
 /** Describes past holds. The CLI and the dashboard share this wording, so it must run in a browser too. */
-import { type HoldCause, type PastHold, printable } from '@lockd/client/protocol';
+import type { HoldCause, PastHold } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 
 const CAUSES: Readonly<Record<HoldCause, string>> = {
   released: 'released',

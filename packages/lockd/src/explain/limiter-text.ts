@@ -1,5 +1,7 @@
 /** Explains which limit the callers of a limiter wait for. The CLI and the dashboard share this wording. */
-import { LIMITER_METADATA, LIMITS, type NameInfo, printable, type Rate, rateOfMark } from '@lockd/client/protocol';
+
+import { printable } from '@lockd/client/portable';
+import { LIMITER_METADATA, LIMITS, type NameInfo, type Rate, rateOfMark } from '@lockd/client/protocol';
 import { durationText } from '../support/duration-text.ts';
 
 /** Returns undefined unless a holder or waiter of the lock is a call of a limiter. */

@@ -2,18 +2,16 @@
  * Explains the state of a lock for people. The CLI and the dashboard share this wording, so it must run in a browser
  * too.
  */
+
+import { metadataWords, printable } from '@lockd/client/portable';
 import {
   type BlockedBy,
-  HOLD_METADATA,
   type HolderInfo,
-  isScheduleRecord,
-  metadataWords,
   type NameInfo,
-  noteOf,
-  printable,
   type ReservationInfo,
   rateNameOf,
 } from '@lockd/client/protocol';
+import { HOLD_METADATA, isScheduleRecord, noteOf } from '@lockd/client/schedule-format';
 import { counted } from '../support/counted.ts';
 import { durationText, elapsedText } from '../support/duration-text.ts';
 import { shellWord } from '../support/shell-word.ts';

@@ -1,4 +1,5 @@
-import { type Identity, LIMITER_METADATA, metadataWords, type Owner, printable } from '@lockd/client/protocol';
+import { metadataWords, printable } from '@lockd/client/portable';
+import { type Identity, LIMITER_METADATA, type Owner } from '@lockd/client/protocol';
 
 /** `explainLimiter` puts these into words. */
 const MARKS: readonly string[] = Object.values(LIMITER_METADATA);

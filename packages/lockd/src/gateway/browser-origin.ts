@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
-import { type Member, printable } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
+import type { Member } from '@lockd/client/protocol';
 import { isLoopback, withoutLastDot } from '../config/addresses.ts';
 
 export interface KnownOrigins {

@@ -4,7 +4,7 @@ import type { Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { SecretTls } from '@lockd/client/node';
-import { shortened } from '@lockd/client/protocol';
+import { shortened } from '@lockd/client/portable';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { formatHostPort, type HostPort, hostPortProblem, isLoopback } from '../config/addresses.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';

@@ -16,8 +16,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { StorageError } from '@lockd/raft/system';
+import { NodeStartError } from '../storage/node-error.ts';
 import { type Clock, sleep } from '../support/clock.ts';
-import { NodeStartError } from './node-error.ts';
 
 const BEAT_MS = 500;
 const POLL_MS = 100;

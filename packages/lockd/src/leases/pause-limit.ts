@@ -1,4 +1,4 @@
-import { HOLD_METADATA, MAX_SKEW_MS, pausedNoteOf } from '@lockd/client/protocol';
+import { HOLD_METADATA, MAX_SKEW_MS, pausedNoteOf } from '@lockd/client/schedule-format';
 import type { LockTable } from '../lock-table/lock-table.ts';
 
 /**

@@ -3,16 +3,12 @@ import {
   type HolderInfo,
   type LatchWaiterInfo,
   type NameInfo,
-  noteOf,
   type RequestState,
   type ReservationInfo,
-  showsSchedule,
-  tickKey,
-  tickRecordType,
-  tickTimeOf,
   type WatchScope,
   withGrace,
 } from '@lockd/client/protocol';
+import { noteOf, showsSchedule, tickKey, tickRecordType, tickTimeOf } from '@lockd/client/schedule-format';
 import { keyedMark, limitInUse, metadataOf } from './apply/acquire.ts';
 import { mayHideExtend } from './apply/deadlines.ts';
 import { grantDetail } from './apply/grants.ts';

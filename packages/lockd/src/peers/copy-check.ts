@@ -1,4 +1,4 @@
-import { printable } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
 import type { Clock } from '../support/clock.ts';

@@ -1,4 +1,4 @@
-import { printable } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 import type { PeerIdentity, RecoveryStanding, Standing } from '@lockd/raft/node';
 import { clientUrlProblem, hostPortProblem } from '../config/addresses.ts';
 import { isNodeName } from '../config/config.ts';

@@ -1,4 +1,5 @@
-import { type Condition, shortened } from '@lockd/client/protocol';
+import { shortened } from '@lockd/client/portable';
+import type { Condition } from '@lockd/client/protocol';
 import { isCount } from '../lock-table/commands/shape.ts';
 import { payloadContent } from './app-payload.ts';
 

@@ -1,4 +1,4 @@
-import { printable } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 import type { Quarantine, RecoveryStanding, Standing } from '@lockd/raft/node';
 import { counted } from '../support/counted.ts';
 

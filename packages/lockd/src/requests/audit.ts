@@ -1,4 +1,5 @@
-import { type AdminAnswer, type Identity, originalName, shortened } from '@lockd/client/protocol';
+import { shortened } from '@lockd/client/portable';
+import { type AdminAnswer, type Identity, originalName } from '@lockd/client/protocol';
 import { identityWords } from '../explain/owner-text.ts';
 import type { Clock } from '../support/clock.ts';
 import { auditLoggerOf, type LogFields, type Logger } from '../support/log.ts';

@@ -3,7 +3,8 @@
  * locks. A job is refused when it acquires its lock, because a job whose `complete` fails would run again. The decision
  * is made before the command is proposed, because members have different heaps.
  */
-import { type Condition, type CredentialUsage, HOLD_METADATA, noteOf, tickRecordType } from '@lockd/client/protocol';
+import type { Condition, CredentialUsage } from '@lockd/client/protocol';
+import { HOLD_METADATA, noteOf, tickRecordType } from '@lockd/client/schedule-format';
 import type { NodeId } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
 import { condition } from '../explain/conditions.ts';

@@ -1,6 +1,5 @@
 import {
   LIMITS,
-  pauseOf,
   SCHEDULE_STATES,
   type ScheduleCounts,
   type ScheduleInfo,
@@ -8,6 +7,7 @@ import {
   type ScheduleQuery,
   type ScheduleState,
 } from '@lockd/client/protocol';
+import { pauseOf } from '@lockd/client/schedule-format';
 import {
   historyOf,
   type Occupants,

@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs';
 import { readTextFile } from '@lockd/client/internal';
-import { type AccessFileStatus, fileFailure } from '@lockd/client/protocol';
+import { fileFailure } from '@lockd/client/portable';
+import type { AccessFileStatus } from '@lockd/client/protocol';
 import { bareToken, ConfigurationError } from '../config/config.ts';
 import type { Clock } from '../support/clock.ts';
 import { auditLoggerOf, type LogFields, type Logger } from '../support/log.ts';

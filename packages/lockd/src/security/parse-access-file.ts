@@ -1,6 +1,7 @@
 /** Parses the access file (docs/reference/access.md). Errors never quote a value that may be an auth token. */
 import { createHash } from 'node:crypto';
-import { canonicalName, type JsonValue, nameProblem, parseJsonc, printable } from '@lockd/client/protocol';
+import { type JsonValue, parseJsonc, printable } from '@lockd/client/portable';
+import { canonicalName, nameProblem } from '@lockd/client/protocol';
 import { bareToken } from '../config/config.ts';
 import { Credential, PREFIX_RIGHTS, type PrefixRight } from './credential.ts';
 

@@ -1,5 +1,5 @@
 import { LOG_LEVELS, type Logger, type LogLevel, loggerOf, withoutCollisions } from '@lockd/client/internal';
-import { printable, printableJson } from '@lockd/client/protocol';
+import { printable, printableJson } from '@lockd/client/portable';
 import { type Clock, isoTime, realClock } from './clock.ts';
 
 export type { LogFields, Logger, LogLevel } from '@lockd/client/internal';

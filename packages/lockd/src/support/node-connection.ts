@@ -1,16 +1,13 @@
 import type { Agent } from 'node:http';
 import type { PemParts } from '@lockd/client/internal';
 import { directWebSocket, withVerification } from '@lockd/client/node';
+import { addressFailure, type HttpHeaders, tlsProblem, upgradeProblem } from '@lockd/client/portable';
 import {
   type AdminAnswer,
-  addressFailure,
   type ClientMessage,
-  type HttpHeaders,
   type Member,
   type NodeStatus,
   SUBPROTOCOL_JSON,
-  tlsProblem,
-  upgradeProblem,
   type Welcome,
 } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';

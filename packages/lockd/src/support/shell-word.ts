@@ -1,4 +1,4 @@
-import { printable } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 
 /** An escaped backslash, or a run of the escapes that `printable` writes. */
 const ESCAPES = /\\\\|((?:\\u[\da-f]{4})+)/g;

@@ -1,14 +1,14 @@
 import { connectFor } from '@lockd/client/for-embed';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { CONTRADICTED_MS, WITNESS_SCAN_MS } from '../../../../src/cluster/timing.ts';
-import { MAX_LIVES } from '../../../../src/leases/crash-report.ts';
-import { addressOf } from '../../../../src/embed/discovery/protocol.ts';
-import { CrashWitness } from '../../../../src/embed/worker-thread/member/crash-witness.ts';
-import { LockTable } from '../../../../src/lock-table/lock-table.ts';
-import { ClientClock, clientRandom, simulatedTransport } from '../../../../src/testing/sdk-parts.ts';
-import { clientOf } from '../../kubernetes/examples.ts';
-import { Fleet, type Instance } from './fleet.ts';
+import { CONTRADICTED_MS, WITNESS_SCAN_MS } from '../../src/cluster/timing.ts';
+import { MAX_LIVES } from '../../src/crashes/crash-report.ts';
+import { CrashWitness } from '../../src/crashes/crash-witness.ts';
+import { addressOf } from '../../src/embed/discovery/protocol.ts';
+import { LockTable } from '../../src/lock-table/lock-table.ts';
+import { ClientClock, clientRandom, simulatedTransport } from '../../src/testing/sdk-parts.ts';
+import { clientOf } from '../embed/kubernetes/examples.ts';
+import { Fleet, type Instance } from '../embed/worker-thread/member/fleet.ts';
 
 const TTL_MS = 10_000;
 

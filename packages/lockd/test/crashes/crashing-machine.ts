@@ -1,7 +1,7 @@
 import type { LockClient } from '@lockd/client';
 import type { SimulatedProcess } from '@lockd/raft/testing';
-import { createCrashProbe } from '../../src/storage/life.ts';
-import { SimulatedMachine } from './simulated-machine.ts';
+import { createCrashProbe } from '../../src/crashes/life.ts';
+import { SimulatedMachine } from '../leases/simulated-machine.ts';
 
 export const TTL_MS = 6000;
 

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import fs, { mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
-import { createCrashProbe, lifeSystem, openLife } from '../../src/storage/life.ts';
+import { createCrashProbe, lifeSystem, openLife } from '../../src/crashes/life.ts';
 import { replaceBuiltin, temporaryDirectory } from '../embed/helpers.ts';
 
 /** Without `warnings`, a warning fails the test. */

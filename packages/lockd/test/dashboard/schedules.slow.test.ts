@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type LockClient } from '@lockd/client';
-import { HOLD_METADATA, noteKey } from '@lockd/client/protocol';
+import { HOLD_METADATA, noteKey } from '@lockd/client/schedule-format';
 import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { LockNode } from '../../src/node/lock-node.ts';

@@ -1,6 +1,6 @@
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { warnOnce } from '@lockd/client/protocol';
+import { warnOnce } from '@lockd/client/portable';
 import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { EmbedOptions } from '../../src/embed/app-thread/options.ts';

@@ -1,4 +1,5 @@
-import { type HolderInfo, noteKey, tickKey } from '@lockd/client/protocol';
+import type { HolderInfo } from '@lockd/client/protocol';
+import { noteKey, tickKey } from '@lockd/client/schedule-format';
 import { expect, test } from 'vitest';
 import { rowOf, type ScheduleReport, scheduleOf } from '../../src/explain/schedule-report.ts';
 import { explainSchedule, startText } from '../../src/explain/schedule-text.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
-import { tokensIn } from '@lockd/client/protocol';
+import { tokensIn } from '@lockd/client/portable';
 import { until } from '@lockd/testkit';
 import { RawClient } from '@lockd/testkit/raw-client';
 import * as fc from 'fast-check';

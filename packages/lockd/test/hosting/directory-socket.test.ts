@@ -12,8 +12,8 @@ import {
   isListeningInDirectory,
   listenInDirectory,
   socketProblem,
-} from '../../src/storage/directory-socket.ts';
-import { answerChallenge } from '../../src/storage/host-proof.ts';
+} from '../../src/hosting/directory-socket.ts';
+import { answerChallenge } from '../../src/hosting/host-proof.ts';
 import { temporaryDirectory } from '../embed/helpers.ts';
 
 async function host(dataDir: string, options: Partial<ListenerOptions> = {}) {

@@ -1,4 +1,4 @@
-import { HOLD_METADATA, noteKey, tickKey } from '@lockd/client/protocol';
+import { HOLD_METADATA, noteKey, tickKey } from '@lockd/client/schedule-format';
 import { describe, expect, test } from 'vitest';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { recordRefusal } from '../../src/requests/record-admission.ts';

@@ -1,4 +1,5 @@
-import { type AcquireOptions, noteKey, type SchedulePage, type ScheduleQuery } from '@lockd/client/protocol';
+import type { AcquireOptions, SchedulePage, ScheduleQuery } from '@lockd/client/protocol';
+import { noteKey } from '@lockd/client/schedule-format';
 import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { scheduleOf } from '../../src/explain/schedule-report.ts';

@@ -1,4 +1,5 @@
-import { type NodeStatus, tickKey } from '@lockd/client/protocol';
+import type { NodeStatus } from '@lockd/client/protocol';
+import { tickKey } from '@lockd/client/schedule-format';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { recordName } from '../../src/lock-table/state/completions.ts';

@@ -1,4 +1,4 @@
-import { noteKey, type ScheduleNote, tickKey } from '@lockd/client/protocol';
+import { noteKey, type ScheduleNote, tickKey } from '@lockd/client/schedule-format';
 
 /** Builds the keys that a schedule records. Ticks are numbered, and tick 0 is at `originMs`. */
 export class ScheduleKeys {

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { printable } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { shellWord } from '../../src/support/shell-word.ts';

@@ -1,5 +1,5 @@
 import type { LockClient, ScheduledJob, ScheduleOptions, Tick } from '@lockd/client';
-import { notesOf, ticksOf } from '@lockd/client/protocol';
+import { notesOf, ticksOf } from '@lockd/client/schedule-format';
 import { TestCluster } from 'lockd/service';
 import { onTestFinished, vi } from 'vitest';
 import { MemoryGuard } from '../../src/requests/memory-guard.ts';

@@ -2,7 +2,7 @@
 // oxlint-disable vitest/no-standalone-expect -- The methods of `World` run only inside tests.
 import type * as current from '@lockd/client';
 import { connectFor } from '@lockd/client/for-embed';
-import { HOLD_METADATA, notesOf } from '@lockd/client/protocol';
+import { HOLD_METADATA, notesOf } from '@lockd/client/schedule-format';
 import { firstUnlessFull, Release } from '@lockd/testkit';
 import * as fc from 'fast-check';
 import { type OpenTestCluster, TestCluster } from 'lockd/service';

@@ -1,5 +1,5 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { noteKey, tickKey } from '@lockd/client/protocol';
+import { noteKey, tickKey } from '@lockd/client/schedule-format';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Connection } from '../../src/gateway/connection.ts';
 import { RecordAdmission } from '../../src/requests/record-admission.ts';

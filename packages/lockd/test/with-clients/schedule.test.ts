@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { ScheduledJob, Tick } from '@lockd/client';
-import { ticksOf } from '@lockd/client/protocol';
+import { ticksOf } from '@lockd/client/schedule-format';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { DAILY, MINUTELY, PREFIX, setUp, untilAborted } from './schedule-fixture.ts';
 

@@ -1,5 +1,5 @@
 import { type EachFailure, type EachResult, type HeldLock, LockdError, type NameInfo } from '@lockd/client';
-import { ticksOf } from '@lockd/client/protocol';
+import { ticksOf } from '@lockd/client/schedule-format';
 import { Violation } from '../../world/violation.ts';
 import type { Observer } from './observer.ts';
 import { type Grant, jobOf, type Request, THROWN } from './scope.ts';

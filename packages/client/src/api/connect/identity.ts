@@ -1,4 +1,5 @@
-import { canonicalName, type Hello, LIMITS, shortened } from '../../protocol/index.ts';
+import { canonicalName, type Hello, LIMITS } from '../../protocol/index.ts';
+import { shortened } from '../../support/printable.ts';
 import { nodeModule } from '../../time/node-module.ts';
 
 interface Process {

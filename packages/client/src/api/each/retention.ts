@@ -1,5 +1,6 @@
 /** How long the records of a step's items last. `name` is that of the step, with its schedule. */
-import { LIMITS, warnOnce } from '../../protocol/index.ts';
+import { LIMITS } from '../../protocol/index.ts';
+import { warnOnce } from '../../warnings/warn.ts';
 import { DAY_MS, MINUTE_MS } from '../schedule/plan.ts';
 
 /** About 50 MB on every node. */

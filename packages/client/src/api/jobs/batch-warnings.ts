@@ -1,6 +1,6 @@
 import { isOfClose, lossAmongCauses } from '../../errors/errors.ts';
 import { errorText, MAX_ITEMS_SHOWN, shortList } from '../../errors/warnings.ts';
-import type { WarningClock } from '../../protocol/warn.ts';
+import type { WarningClock } from '../../warnings/warn.ts';
 import { HeldLock } from '../held-lock.ts';
 import { type JobResults, type JobRun, labelOf } from './job-results.ts';
 

@@ -1,4 +1,4 @@
-import { addWarningLog, emitProcessWarning, type WarningLog } from '../../protocol/warn.ts';
+import { addWarningLog, emitProcessWarning, type WarningLog } from '../../warnings/warn.ts';
 import { adaptLogger } from './log-adapter.ts';
 import type { Logger } from './logger.ts';
 

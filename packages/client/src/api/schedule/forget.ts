@@ -1,5 +1,7 @@
 import { LockdError } from '../../errors/errors.ts';
-import { HOLD_METADATA, LIMITS, noteKey, pauseOf } from '../../protocol/index.ts';
+import { LIMITS } from '../../protocol/index.ts';
+import { HOLD_METADATA, noteKey } from '../../schedule-format/schedule-notes.ts';
+import { pauseOf } from '../../schedule-format/schedule-pause.ts';
 import type { ForgetScheduleOptions } from '../options/schedule-options.ts';
 import { LOCK } from '../results.ts';
 import { lookUp } from './lookup.ts';

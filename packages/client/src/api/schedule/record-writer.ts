@@ -1,6 +1,7 @@
 import { LockdError } from '../../errors/errors.ts';
-import { type ExistsNote, LIMITS, noteKey, RETIRED_KEEP_MS } from '../../protocol/index.ts';
-import type { NotedBatch } from '../../protocol/schedule-batch.ts';
+import { LIMITS } from '../../protocol/index.ts';
+import type { NotedBatch } from '../../schedule-format/schedule-batch.ts';
+import { type ExistsNote, noteKey, RETIRED_KEEP_MS } from '../../schedule-format/schedule-notes.ts';
 import type { HeldLock } from '../held-lock.ts';
 import { checkName } from '../options/checks.ts';
 import { listedForMs, MINUTE_MS } from './plan.ts';

@@ -6,8 +6,9 @@
 
 import type { CallBounds } from '../../calls/call.ts';
 import { LockdError } from '../../errors/errors.ts';
-import { LIMITS, MAX_SKEW_MS } from '../../protocol/index.ts';
-import type { PausedNote } from '../../protocol/schedule-notes.ts';
+import { LIMITS } from '../../protocol/index.ts';
+import type { PausedNote } from '../../schedule-format/schedule-notes.ts';
+import { MAX_SKEW_MS } from '../../schedule-format/schedule-records.ts';
 import type { ScheduleParts } from './run.ts';
 
 const latchOf = (name: string): string => `${name}/lockd:resumed`;

@@ -11,7 +11,8 @@ import {
   retentionMs,
   rivalOf,
 } from '../../../src/api/schedule/plan.ts';
-import { noteKey, noteOf, type ScheduleNote, type TickRecord, tickKey, ticksOf } from '../../../src/protocol/index.ts';
+import { noteKey, noteOf, type ScheduleNote } from '../../../src/schedule-format/schedule-notes.ts';
+import { type TickRecord, tickKey, ticksOf } from '../../../src/schedule-format/schedule-records.ts';
 import { CronTimes } from '../../../src/time/cron-times.ts';
 import { tickTimesOf } from '../../../src/time/tick-times.ts';
 import { connected, ScheduleKeys } from '../../support/setup.ts';

@@ -1,6 +1,7 @@
 /** The holds of a schedule's lock, with faults between their steps. */
 import type { ConnectOptions, ScheduleOptions, Tick } from '@lockd/client';
-import { type ErrorCode, HOLD_METADATA, noteKey, notesOf, tickKey, ticksOf } from '@lockd/client/protocol';
+import type { ErrorCode } from '@lockd/client/protocol';
+import { HOLD_METADATA, noteKey, notesOf, tickKey, ticksOf } from '@lockd/client/schedule-format';
 import { describe, expect, test, vi } from 'vitest';
 import { finalError } from '../../../src/errors/errors.ts';
 import { ScriptedCluster } from '../../support/scripted-cluster.ts';

@@ -1,5 +1,6 @@
 import { hostname, userInfo } from 'node:os';
-import { type AdminAnswer, shortened, withoutSecrets } from '@lockd/client/protocol';
+import { shortened, withoutSecrets } from '@lockd/client/portable';
+import type { AdminAnswer } from '@lockd/client/protocol';
 import { QUORUM_LOSS_REMEDY } from '../../node/remedies.ts';
 import { type Clock, realClock } from '../../support/clock.ts';
 import { askNode, detailsOf, NodeConnection, reasonOf } from '../../support/node-connection.ts';

@@ -1,4 +1,5 @@
-import { allowedBeside, type ClientMessage, type NodeStatus } from '@lockd/client/protocol';
+import { allowedBeside } from '@lockd/client/portable';
+import type { ClientMessage, NodeStatus } from '@lockd/client/protocol';
 import { type DashboardStatus, isServing } from '../../dashboard/dashboard-status.ts';
 import { type Clock, within } from '../../support/clock.ts';
 import { detailsOf, type NodeAnswer, NodeConnection } from '../../support/node-connection.ts';

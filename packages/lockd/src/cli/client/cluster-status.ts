@@ -1,11 +1,5 @@
-import {
-  allowedBeside,
-  type ErrorCode,
-  type Member,
-  type MemberView,
-  type NodeStatus,
-  withoutSecrets,
-} from '@lockd/client/protocol';
+import { allowedBeside, withoutSecrets } from '@lockd/client/portable';
+import type { ErrorCode, Member, MemberView, NodeStatus } from '@lockd/client/protocol';
 import type { Clock } from '../../support/clock.ts';
 import { askNode, type NodeAnswer } from '../../support/node-connection.ts';
 import { EXIT } from '../common/exit-codes.ts';

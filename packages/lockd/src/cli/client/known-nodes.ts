@@ -1,4 +1,4 @@
-import { allowedBeside } from '@lockd/client/protocol';
+import { allowedBeside } from '@lockd/client/portable';
 import type { Access, NodeConnection } from '../../support/node-connection.ts';
 
 /**

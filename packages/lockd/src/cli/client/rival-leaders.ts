@@ -1,4 +1,5 @@
-import { type NodeStatus, withoutSecrets } from '@lockd/client/protocol';
+import { withoutSecrets } from '@lockd/client/portable';
+import type { NodeStatus } from '@lockd/client/protocol';
 import type { NodeAnswer } from '../../support/node-connection.ts';
 
 /** The status of a member that leads, or follows a leader, and the address at which it responded. */

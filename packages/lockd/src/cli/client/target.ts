@@ -1,6 +1,6 @@
 /** Which nodes a command connects to: --endpoints, or the instances of an application that calls `embed`. */
 import { addressesOf, takesSecretVariable } from '@lockd/client/node';
-import { expandEndpoints, readEndpoints, withoutSecrets } from '@lockd/client/protocol';
+import { expandEndpoints, readEndpoints, withoutSecrets } from '@lockd/client/portable';
 import { formatHostPort } from '../../config/addresses.ts';
 import { defaultDataDir, type LocalIdentity, readIdentity } from '../../embed/app-thread/directory.ts';
 import { directoryOfPort } from '../../embed/app-thread/one-machine/port-record.ts';

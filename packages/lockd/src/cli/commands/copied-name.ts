@@ -1,5 +1,5 @@
 import type { LockClient, NameInfo } from '@lockd/client';
-import { printable } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 import { shellWord } from '../../support/shell-word.ts';
 import { printError } from '../common/output.ts';
 

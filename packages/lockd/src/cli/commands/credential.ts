@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { printableJson } from '@lockd/client/protocol';
+import { printableJson } from '@lockd/client/portable';
 import { PREFIX_RIGHTS } from '../../security/credential.ts';
 import { AccessFileError, hashOf, parseAccessFile } from '../../security/parse-access-file.ts';
 import { shellWord } from '../../support/shell-word.ts';

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
-import { printable } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 import { dialControl } from '../../embed/discovery/dial.ts';
 import { initCluster, STARTUP_MS } from '../../embed/discovery/init.ts';
 import { InitError } from '../../embed/discovery/init-error.ts';

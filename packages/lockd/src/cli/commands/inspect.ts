@@ -1,5 +1,6 @@
 import type { NameInfo } from '@lockd/client';
-import { HOLD_METADATA, noteOf, printable, tickRecordType } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
+import { HOLD_METADATA, noteOf, tickRecordType } from '@lockd/client/schedule-format';
 import { hasScheduleRecords, isBreak, keyList, operandOf, RECOVERED, reservedText } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';

@@ -1,4 +1,5 @@
-import { type AdminAnswer, printable, printableJson, withoutSecrets } from '@lockd/client/protocol';
+import { printable, printableJson, withoutSecrets } from '@lockd/client/portable';
+import type { AdminAnswer } from '@lockd/client/protocol';
 import { clientUrl, clientUrlProblem, hostPortProblem } from '../../config/addresses.ts';
 import { pause, realClock } from '../../support/clock.ts';
 import { askCluster } from '../client/admin-client.ts';

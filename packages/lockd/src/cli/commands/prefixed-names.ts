@@ -1,4 +1,6 @@
 /** A client's errors name a lock without the client's `prefix`. This finds the full names that the user may mean. */
+
+import { printable } from '@lockd/client/portable';
 import {
   canonicalName,
   LIMITS,
@@ -6,7 +8,6 @@ import {
   type NameInfo,
   type NodeStatus,
   originalName,
-  printable,
   type SchedulePage,
   type TopReport,
 } from '@lockd/client/protocol';

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { originalName, withoutSecrets } from '@lockd/client/protocol';
+import { withoutSecrets } from '@lockd/client/portable';
+import { originalName } from '@lockd/client/protocol';
 import { StorageError, syncDirectory } from '@lockd/raft/node';
 import { firstIndex } from '../../backup/first-index.ts';
 import { livingPeers, type NamedAddress } from '../../backup/living-peers.ts';

@@ -1,4 +1,6 @@
-import { decisiveTicks, type NameInfo, printable, ticksOf, tickTimeOf, unfinishedTick } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
+import type { NameInfo } from '@lockd/client/protocol';
+import { decisiveTicks, ticksOf, tickTimeOf, unfinishedTick } from '@lockd/client/schedule-format';
 import { scheduleOf } from '../../explain/schedule-report.ts';
 import { realClock } from '../../support/clock.ts';
 import { statementOf } from '../client/admin-client.ts';

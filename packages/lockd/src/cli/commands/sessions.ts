@@ -1,12 +1,5 @@
-import {
-  LIMITS,
-  metadataWords,
-  printable,
-  type SessionInfo,
-  type SessionList,
-  shortened,
-  withGrace,
-} from '@lockd/client/protocol';
+import { metadataWords, printable, shortened } from '@lockd/client/portable';
+import { LIMITS, type SessionInfo, type SessionList, withGrace } from '@lockd/client/protocol';
 import { ownerText, ownerWords } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { durationText, elapsedText } from '../../support/duration-text.ts';

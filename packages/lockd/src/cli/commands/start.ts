@@ -1,4 +1,4 @@
-import { withoutSecrets } from '@lockd/client/protocol';
+import { withoutSecrets } from '@lockd/client/portable';
 import { readConfiguration } from '../../config/settings.ts';
 import { LockNode } from '../../node/lock-node.ts';
 import { restrictUmask } from '../../storage/data-directory.ts';

@@ -1,4 +1,4 @@
-import { printable, withoutSecrets } from '@lockd/client/protocol';
+import { printable, withoutSecrets } from '@lockd/client/portable';
 import { conditionText, sharedConditions } from '../../explain/conditions.ts';
 import { describeSlowness } from '../../explain/slowness.ts';
 import { FIRST_LEVEL, LATEST_LEVEL } from '../../lock-table/commands/levels.ts';

@@ -1,7 +1,7 @@
+import { printable } from '@lockd/client/portable';
 import {
   canonicalName,
   LIMITS,
-  printable,
   type StandbyRow,
   TOP_ORDERS,
   type TopReport,

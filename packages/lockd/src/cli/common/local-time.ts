@@ -1,5 +1,6 @@
 /** Times as operators type and read them, in the time zone of this process. */
-import { durationMs, type Period } from '@lockd/client/protocol';
+import { durationMs } from '@lockd/client/portable';
+import type { Period } from '@lockd/client/protocol';
 import { isoTime, wallMsOf, zoneOffsetMs } from '../../support/clock.ts';
 
 const DAY_MS = 86_400_000;

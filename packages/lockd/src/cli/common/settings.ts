@@ -1,5 +1,5 @@
 import { meantName, readTextFile } from '@lockd/client/internal';
-import { durationHint, durationMs, fileFailure, parseSettings, settingIn, variableName } from '@lockd/client/protocol';
+import { durationHint, durationMs, fileFailure, parseSettings, settingIn, variableName } from '@lockd/client/portable';
 import type { TokenSettings } from '../../config/config.ts';
 import { type Flag, type FlagReader, SOURCES, type Source } from '../../config/flag.ts';
 import { DEFAULTS, NODE_SETTINGS } from '../../config/settings.ts';

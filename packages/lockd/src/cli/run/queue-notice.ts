@@ -1,5 +1,5 @@
 import type { LockClient, NameInfo } from '@lockd/client';
-import { printable } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 import { ownerText } from '../../explain/owner-text.ts';
 import { pause, realClock } from '../../support/clock.ts';
 import { printError } from '../common/output.ts';

@@ -1,8 +1,8 @@
+import { printable } from '@lockd/client/portable';
 import {
   type ClientMessage,
   type ErrorCode,
   PROTOCOL_VERSION,
-  printable,
   REPLY,
   type ServerMessage,
   SUBPROTOCOL_JSON,

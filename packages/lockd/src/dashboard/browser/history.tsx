@@ -1,12 +1,11 @@
+import { metadataWords, printable } from '@lockd/client/portable';
 import {
   canonicalName,
   type HoldInfo,
   isLossCause,
   type LockHistory,
-  metadataWords,
   type PastHold,
   type Period,
-  printable,
 } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';

@@ -1,4 +1,5 @@
-import { LIMITS, type LockHistory, type PastHold, printable } from '@lockd/client/protocol';
+import { LIMITS, type LockHistory, type PastHold } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
 import { preciseDurationText } from '../../support/duration-text.ts';

@@ -1,14 +1,5 @@
-import {
-  type CredentialUsage,
-  type HolderInfo,
-  type Member,
-  type NodeStatus,
-  printable,
-  type TopFigure,
-  type TopOrder,
-  type TopReport,
-  type TopRow,
-} from '@lockd/client/protocol';
+import type { CredentialUsage, HolderInfo, Member, NodeStatus, TopFigure, TopOrder, TopReport, TopRow } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { ownerParts } from '../../explain/owner-text.ts';

@@ -2,7 +2,9 @@
  * Components and formats that several views share. Users' text is only ever inserted as text, escaped as in the output
  * of the CLI.
  */
-import { type Owner, printable } from '@lockd/client/protocol';
+
+import { printable } from '@lockd/client/portable';
+import type { Owner } from '@lockd/client/protocol';
 import type { ComponentChildren, JSX } from 'preact';
 import { ownerParts } from '../../explain/owner-text.ts';
 import { elapsedText } from '../../support/duration-text.ts';

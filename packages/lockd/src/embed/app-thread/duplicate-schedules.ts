@@ -1,5 +1,5 @@
 import type { ScheduledJob } from '@lockd/client';
-import { warnOnce } from '@lockd/client/protocol';
+import { warnOnce } from '@lockd/client/portable';
 import type { Instance } from './shared-instance.ts';
 
 /** The schedules of an instance's clients, by prefixed name. */

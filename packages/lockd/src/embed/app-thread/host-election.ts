@@ -1,4 +1,4 @@
-import { warn } from '@lockd/client/protocol';
+import { warn } from '@lockd/client/portable';
 import { HOST_CHECK_MS, NO_HOST_MS, TOUCH_MS } from '../../cluster/timing.ts';
 import { installationError } from '../../storage/installation.ts';
 import { NodeStartError } from '../../storage/node-error.ts';

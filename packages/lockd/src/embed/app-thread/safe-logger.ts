@@ -1,5 +1,5 @@
 import { adaptLogger, attemptToLog } from '@lockd/client/internal';
-import { thrownText, warnOnce } from '@lockd/client/protocol';
+import { thrownText, warnOnce } from '@lockd/client/portable';
 import { type Logger, loggerOf } from '../../support/log.ts';
 
 /** Adapts the application's logger, so that its failure neither crashes the process nor interrupts a takeover. */

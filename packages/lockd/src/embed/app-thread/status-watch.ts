@@ -1,6 +1,6 @@
 import type { LockClient, NodeStatus } from '@lockd/client';
 import { wasWarnedOf } from '@lockd/client/internal';
-import { warn } from '@lockd/client/protocol';
+import { warn } from '@lockd/client/portable';
 import { risksIn } from '../../explain/conditions.ts';
 import type { Clock } from '../../support/clock.ts';
 import { SHUTTING_DOWN } from '../discovery/protocol.ts';

@@ -1,6 +1,6 @@
 import { tlsFailureOf } from '@lockd/client/internal';
 import { directWebSocket, type SecretTls } from '@lockd/client/node';
-import { tlsProblem } from '@lockd/client/protocol';
+import { tlsProblem } from '@lockd/client/portable';
 import { WebSocket } from 'ws';
 import { queuedLookup } from '../../peers/dial.ts';
 import { HANDSHAKE_FAILED, OTHER_SECRET } from './control-connection.ts';

@@ -6,7 +6,7 @@ import {
   printableJson,
   withoutQuotes,
   withoutSecrets,
-} from '@lockd/client/protocol';
+} from '@lockd/client/portable';
 import { formatHostPort, type HostPort, PEER_PORT_OFFSET } from '../../config/addresses.ts';
 import { ConfigurationError, parseHostPort } from '../../config/config.ts';
 import { DEFAULTS } from '../../config/settings.ts';

@@ -4,7 +4,8 @@
  */
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DEFAULT_SESSION_TTL_MS, durationMs, LIMITS } from '@lockd/client/protocol';
+import { durationMs } from '@lockd/client/portable';
+import { DEFAULT_SESSION_TTL_MS, LIMITS } from '@lockd/client/protocol';
 import { NodeStartError } from '../../storage/node-error.ts';
 
 const TTL_FILE = /^session-ttl-(\d+)$/;

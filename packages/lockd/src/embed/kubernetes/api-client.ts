@@ -7,7 +7,7 @@ import { pipeline, type Readable } from 'node:stream';
 import { checkServerIdentity, connect, type PeerCertificate, type TLSSocket } from 'node:tls';
 import { createGunzip } from 'node:zlib';
 import { directRequest } from '@lockd/client/node';
-import { printable } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 import type { Random } from '@lockd/raft';
 import { formatHostPort } from '../../config/addresses.ts';
 import { ConfigurationError } from '../../config/config.ts';

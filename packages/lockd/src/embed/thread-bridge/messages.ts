@@ -2,11 +2,11 @@
  * The protocol between the application's thread and the thread of a server, which is a node or an embedded instance.
  */
 
+import type { WarningCode } from '@lockd/client/portable';
 import type { NodeStatus } from '@lockd/client/protocol';
-import { type WarningCode } from '@lockd/client/protocol';
 import type { NodeConfiguration } from '../../config/settings.ts';
+import type { Silence } from '../../hosting/heartbeat.ts';
 import type { NodeMode } from '../../node/lock-node.ts';
-import type { Silence } from '../../storage/heartbeat.ts';
 import type { StartErrorCode } from '../../storage/node-error.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';
 import type { LogFields, LogLevel } from '../../support/log.ts';

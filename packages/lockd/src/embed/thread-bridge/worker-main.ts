@@ -4,11 +4,11 @@
  */
 import { randomUUID } from 'node:crypto';
 import { parentPort, workerData } from 'node:worker_threads';
-import type { WarningCode } from '@lockd/client/protocol';
+import type { WarningCode } from '@lockd/client/portable';
 import { assertNever, invariant } from '@lockd/raft';
+import { createCrashProbe, lifeSystem, warningOnce } from '../../crashes/life.ts';
+import { heartbeatFile, type Silence, startHeartbeat } from '../../hosting/heartbeat.ts';
 import { LockNode } from '../../node/lock-node.ts';
-import { heartbeatFile, type Silence, startHeartbeat } from '../../storage/heartbeat.ts';
-import { createCrashProbe, lifeSystem, warningOnce } from '../../storage/life.ts';
 import { NodeStartError, withCauses } from '../../storage/node-error.ts';
 import { keptAlive, realClock } from '../../support/clock.ts';
 import { type Logger, loggerOf, silentLogger } from '../../support/log.ts';

@@ -2,14 +2,9 @@
  * The endpoints of the HTTP API (docs/openapi.yaml). Each one translates its input into a message of the WebSocket
  * protocol.
  */
-import {
-  type ClientMessage,
-  canonicalKey,
-  canonicalName,
-  LIMITS,
-  nameProblem,
-  shortened,
-} from '@lockd/client/protocol';
+
+import { shortened } from '@lockd/client/portable';
+import { type ClientMessage, canonicalKey, canonicalName, LIMITS, nameProblem } from '@lockd/client/protocol';
 import { Invalid, keyOf, metadataOf, problemOf } from '../../requests/validation.ts';
 
 /** Input that gets status 400. `field` is undefined if the input as a whole is wrong. */

@@ -1,10 +1,10 @@
 import type { ServerResponse } from 'node:http';
+import { printable } from '@lockd/client/portable';
 import {
   type ErrorCode,
   type ErrorDetail,
   type Outcome,
   originalName,
-  printable,
   REPLY,
   type ServerMessage,
   TYPE,

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { printable } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/portable';
 import { PAGE, PAGE_POLICY } from '../../dashboard/page.ts';
 import type { HttpArrival } from '../authentication.ts';
 

@@ -1,4 +1,4 @@
-import { isScheduleRecord, noteOf, showsSchedule, tickRecordType } from '@lockd/client/protocol';
+import { isScheduleRecord, noteOf, showsSchedule, tickRecordType } from '@lockd/client/schedule-format';
 import { completionBytes } from './footprint.ts';
 import { latchKey } from './latches.ts';
 import type { Completion, CompletionList, TableState } from './state.ts';

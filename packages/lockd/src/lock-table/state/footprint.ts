@@ -7,7 +7,7 @@
  * `Footprint` when it enters the state, and subtracted when it leaves. So the fields that these functions read must not
  * change in between.
  */
-import { RECORDS_PER_RUN, tickRecordType } from '@lockd/client/protocol';
+import { RECORDS_PER_RUN, tickRecordType } from '@lockd/client/schedule-format';
 import { COMMAND, type Command, MODE, OP, OPCODE, OPTION } from '../commands/definitions.ts';
 
 /** Running total of the parts of a state whose size varies. */

@@ -1,5 +1,5 @@
 import { LockdError } from '@lockd/client';
-import { tickRecordType } from '@lockd/client/protocol';
+import { tickRecordType } from '@lockd/client/schedule-format';
 import { expect, test, vi } from 'vitest';
 import { failTick } from '../../../src/cli/commands/fail-tick.ts';
 import { DAILY, never, setUp, untilAborted } from '../../with-clients/schedule-fixture.ts';

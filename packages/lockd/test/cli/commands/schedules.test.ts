@@ -1,5 +1,5 @@
 import { connect, type LockClient } from '@lockd/client';
-import { noteKey } from '@lockd/client/protocol';
+import { noteKey } from '@lockd/client/schedule-format';
 import { jsonLines, until } from '@lockd/testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestNodes } from '../../support/nodes.ts';

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { allowedBeside, jsonCodec, type Member } from '@lockd/client/protocol';
+import { allowedBeside } from '@lockd/client/portable';
+import { jsonCodec, type Member } from '@lockd/client/protocol';
 import { freePorts } from '@lockd/testkit';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { WebSocketServer } from 'ws';

@@ -1,4 +1,5 @@
-import { type NameInfo, type TickRecord, tickKey } from '@lockd/client/protocol';
+import type { NameInfo } from '@lockd/client/protocol';
+import { type TickRecord, tickKey } from '@lockd/client/schedule-format';
 import { describe, expect, test } from 'vitest';
 import { explain } from '../../../src/explain/lock-text.ts';
 import { type ScheduleReport, scheduleOf } from '../../../src/explain/schedule-report.ts';

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import type { LockClient } from '@lockd/client';
-import { warnOnce } from '@lockd/client/protocol';
+import { warnOnce } from '@lockd/client/portable';
 import { expect, test, vi } from 'vitest';
 import type { InstanceStatus } from '../../../src/embed/app-thread/shared-instance.ts';
 import { StatusWatch } from '../../../src/embed/app-thread/status-watch.ts';

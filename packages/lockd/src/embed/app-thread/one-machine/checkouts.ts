@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { printableJson, warnOnce } from '@lockd/client/protocol';
+import { printableJson, warnOnce } from '@lockd/client/portable';
 import { ConfigurationError } from '../../../config/config.ts';
 import type { Clock } from '../../../support/clock.ts';
 import type { InstanceSettings } from '../options.ts';

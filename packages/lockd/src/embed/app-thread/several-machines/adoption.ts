@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { warnOnce } from '@lockd/client/protocol';
+import { warnOnce } from '@lockd/client/portable';
 import { syncDirectory } from '@lockd/raft/system';
 import { UNLOCKED_MS } from '../../../cluster/timing.ts';
 import { loadChunk } from '../../../storage/installation.ts';

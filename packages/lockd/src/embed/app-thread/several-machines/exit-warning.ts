@@ -4,7 +4,7 @@
 
 import { writeSync } from 'node:fs';
 import { logWarning } from '@lockd/client/internal';
-import { type WarningCode } from '@lockd/client/protocol';
+import type { WarningCode } from '@lockd/client/portable';
 import { atExit } from '../../../support/at-exit.ts';
 
 const STDERR = 2;

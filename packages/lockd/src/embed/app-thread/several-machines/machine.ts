@@ -3,7 +3,7 @@ import { connect } from 'node:tls';
 import type { Connection, ConnectionHandler, Transport } from '@lockd/client';
 import { transportFor } from '@lockd/client/for-embed';
 import { directSocket, secretTls, withSecureContext } from '@lockd/client/node';
-import { type WarningCode, warn } from '@lockd/client/protocol';
+import { type WarningCode, warn } from '@lockd/client/portable';
 import type { HostPort } from '../../../config/addresses.ts';
 import { loadOwnAddon } from '../../../storage/installation.ts';
 import { type Clock, keptAlive, realClock } from '../../../support/clock.ts';
