@@ -31,21 +31,13 @@ test('typesVersions lists every entry point of the published package', () => {
 const pathOf = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url));
 const textOf = (path: string): string => readFileSync(pathOf(path), 'utf8');
 
-const stability = textOf('docs/operate/stability.md');
-/** Each published entry point, with its label in the table of the stability page. */
-const published = publicPackages.flatMap((description) =>
-  Object.entries(entriesOf(description)).map(([entry, source]) => {
-    const owner = aliasOf(description);
-    const name = entry === 'index' ? owner : `${owner}/${entry}`;
-    const label = new RegExp(`^\\| (Stable|Internal) \\|[^|]*\`${name}\``, 'm').exec(stability)?.[1];
-    return { owner, name, source, label };
-  }),
-);
-
-test('the stability page labels every published entry point, and the internal ones are marked', () => {
-  expect(published.filter(({ label }) => label === undefined)).toEqual([]);
-  const marked = published.filter(({ source }) => textOf(source).split('*/')[0]?.includes('@internal'));
-  expect(marked).toEqual(published.filter(({ label }) => label === 'Internal'));
+test('the stability page lists exactly the published entry points', () => {
+  const rows = textOf('docs/operate/stability.md').matchAll(/^\| `@?lockd[\w/]*` \|(.*)$/gm);
+  const listed = [...rows].flatMap(([, cell = '']) => cell.match(/(?<=`)@?lockd[\w/]*(?=`)/g) ?? []);
+  const published = publicPackages.flatMap((description) =>
+    Object.keys(entriesOf(description)).map((entry) => aliasOf(description) + (entry === 'index' ? '' : `/${entry}`)),
+  );
+  expect(listed.toSorted()).toEqual(published.toSorted());
 });
 
 test("the root's manifest, which an install from git uses, has the entry points of the archive", () => {
