@@ -12,7 +12,7 @@ export interface Quota {
 
 export interface WorkerSettings {
   /** Bottleneck has two ways to keep a rate: a reservoir that is refilled in each period, or an even distance. */
-  readonly kind: 'lockd' | 'reservoir' | 'minTime';
+  readonly kind: 'lockd' | 'reservoir' | 'quickReservoir' | 'minTime';
   readonly endpoints: readonly string[];
   readonly name: string;
   readonly quota: Quota;
@@ -50,6 +50,7 @@ async function open({ kind, endpoints, name, quota }: WorkerSettings): Promise<R
     Redis: (await import('ioredis')).Redis,
     clientOptions: { host, port: Number(port) },
     maxConcurrent: concurrency,
+    ...(kind === 'quickReservoir' && { heartbeatInterval: 250 }),
     ...(kind === 'minTime'
       ? { minTime: Math.floor(perMs / rate) }
       : { reservoir: rate, reservoirRefreshAmount: rate, reservoirRefreshInterval: perMs }),

@@ -31,6 +31,7 @@ const CANDIDATES: readonly (readonly [name: string, system: LockSystem, kind: Ta
   ['lockd, 3 nodes', lockdSystem({ nodes: 3 }), 'lockd'],
   ['Bottleneck with a reservoir, Redis with its defaults', defaultRedisSystem, 'reservoir'],
   ['Bottleneck with a reservoir, synced Redis', redisSystem, 'reservoir'],
+  ['Bottleneck with a reservoir and a quick heartbeat, synced Redis', redisSystem, 'quickReservoir'],
   ['Bottleneck with minTime, synced Redis', redisSystem, 'minTime'],
 ];
 
@@ -63,6 +64,7 @@ export async function runLimiter(context: Context, { repeats, seconds }: Limiter
   const notes = [
     `Three processes share a limit of ${QUOTA.concurrency} calls at once and ${QUOTA.rate} a second, with a \`maxHold\` or \`expiration\` of ${QUOTA.maxHoldMs / 1000} s. Medians of ${repeats} rounds, and the largest excess.`,
     `For the use and the excess, 30 callers keep a backlog for ${seconds} s. It begins in the middle of a period, and each function takes 20 ms. The excess is the number of starts above the rate, in the worst period of one second.`,
+    'On Redis, Bottleneck refills a reservoir and frees expired permits at a call or at its heartbeat, which comes every 5 s by default. The quick one comes every 250 ms.',
     'The time is that of a whole call of an empty function, with one caller in each process, and a rate that it does not reach.',
     'For the pause, one process is killed while it has all permits. It is the time from the kill to the next start in another process.',
   ];
@@ -92,8 +94,8 @@ function measureBacklog(target: Target, forMs: number): Promise<Pick<Figures, 'u
     const starts = workers.flatMap(({ startsMs }) => startsMs).sort((a, b) => a - b);
     const inPeriodFrom = (fromMs: number): number =>
       starts.filter((ms) => ms >= fromMs && ms < fromMs + QUOTA.perMs).length;
-    // The first two periods include the burst of a full quota.
-    const steady = starts.slice(2 * QUOTA.rate).filter((ms) => ms < untilMs);
+    // The first starts are the burst of a full quota.
+    const steady = starts.slice(QUOTA.rate);
     const spans = steady.slice(QUOTA.rate).map((ms, at) => ms - (steady[at] as number));
     const meanMs = spans.reduce((sum, ms) => sum + ms, 0) / spans.length;
     return { usePercent: (100 * QUOTA.perMs) / meanMs, mostInPeriod: Math.max(...starts.map(inPeriodFrom)) };
