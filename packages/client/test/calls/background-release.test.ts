@@ -35,7 +35,10 @@ describe('awaitRelease: false', () => {
   });
 
   test.each<[string, (client: LockClient) => Promise<unknown>]>([
-    ['a job that has extended its lock', (client) => client.once('a', { key: 'k', lease: '1m' }, (lock) => lock.extend('1m'))],
+    [
+      'a job that has extended its lock',
+      (client) => client.once('a', { key: 'k', lease: '1m' }, (lock) => lock.extend('1m')),
+    ],
     ['an election', (client) => client.election('a').run(() => 7)],
     ['a Web Lock', (client) => client.locks.request('a', () => 7)],
   ])(

@@ -81,7 +81,8 @@ describe('a client that connects in the background', () => {
   test('a schedule is refused by a cluster that the last release leads below level 3', async () => {
     const { world, cluster, client } = await startedWhileDown({}, 2);
     const errors: unknown[] = [];
-    const schedule = (name: string) => client.schedule(name, '@every 1s', { onError: (error) => errors.push(error) }, () => expect.unreachable());
+    const schedule = (name: string) =>
+      client.schedule(name, '@every 1s', { onError: (error) => errors.push(error) }, () => expect.unreachable());
     schedule('early');
     cluster.unreachable.clear();
     await world.advance(5000);

@@ -107,4 +107,3 @@ test.each([
     expect(cluster.grants).toEqual([]);
   },
 );
-

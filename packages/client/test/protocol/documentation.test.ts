@@ -23,7 +23,14 @@ describe('docs/internals/protocol.md', () => {
   test('docs/internals/protocol.md describes every error code that a node sends, and no other', () => {
     const section = page.slice(page.indexOf('## Error codes'));
     const described = [...section.matchAll(/^\| `(LOCKD_\w+)` \|/gm)].map(([, code]) => code);
-    const sdkOnly = ['LOCKD_WAIT_TIMEOUT', 'LOCKD_LOST', 'LOCKD_STALE_TOKEN', 'LOCKD_OUTCOME_UNKNOWN', 'LOCKD_CLOSED', 'LOCKD_UNSUPPORTED'];
+    const sdkOnly = [
+      'LOCKD_WAIT_TIMEOUT',
+      'LOCKD_LOST',
+      'LOCKD_STALE_TOKEN',
+      'LOCKD_OUTCOME_UNKNOWN',
+      'LOCKD_CLOSED',
+      'LOCKD_UNSUPPORTED',
+    ];
     expect(new Set([...described, ...sdkOnly])).toEqual(new Set(ERROR_CODES));
   });
 

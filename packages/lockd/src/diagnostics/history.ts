@@ -29,8 +29,8 @@ import {
   shareOf,
   spanLine,
 } from './history-lines.ts';
-import { NameCover } from './name-cover.ts';
 import { hasPlainValue, isKeyExpiry } from './key-expiries.ts';
+import { NameCover } from './name-cover.ts';
 
 /**
  * The rate limit for history records. It applies to each share (see `shareOf`) and kind of record, so that frequent

@@ -1,6 +1,7 @@
 /** Describes past holds. The CLI and the dashboard share this wording, so it must run in a browser too. */
-import type { HoldCause, PastHold } from '@lockd/client/protocol';
+
 import { printable } from '@lockd/client/portable';
+import type { HoldCause, PastHold } from '@lockd/client/protocol';
 
 const CAUSES: Readonly<Record<HoldCause, string>> = {
   released: 'released',
@@ -21,7 +22,14 @@ const CAUSES: Readonly<Record<HoldCause, string>> = {
 /** Describes how a hold ended, like `released` or `lost: maxHold expired`. */
 export function endingText({ cause, isKeyExpiry, isCrash, isOtherNameStolen }: PastHold): string {
   if (isOtherNameStolen === true) return 'lost: another lock of the same request was taken by force';
-  if (isKeyExpiry === true) return 'the Redis key expired';
+  if (isKeyExpiry === true) return 'expired without a heartbeat';
   if (isCrash === true) return 'lost: the process crashed';
   return Object.hasOwn(CAUSES, cause) ? CAUSES[cause] : printable(cause);
+}
+
+/** Says which losses the history lacks at the given cluster level, if any. */
+export function missingLossesText(level: number | undefined): string | undefined {
+  return level === undefined || level >= 4
+    ? undefined
+    : 'Until lockd finish-upgrade has run, a lock that its own client gave up as lost, as at maxHold, counts as released.';
 }

@@ -121,8 +121,10 @@ test('lockd history --lost lists a lost lock that many expired cooldown keys hav
   await lockd('release', 'mail/batch', '--force', '--break', '0');
   await Promise.all(Array.from({ length: 30 }, (_, user) => redis.set(`mail/${user}`, '1', 'NX', 'EX', 1)));
   await expect.poll(() => leader.status()).toMatchObject({ lostCount: lostCount + 31, keyExpiryCount: 30 });
-  expect((await lockd('history', '--prefix', 'mail/', '--lost'))[1].match(/mail\/\w+/g)).toEqual(['mail/batch']);
-  expect((await lockd('history', 'mail/7'))[1]).toContain('\n    the Redis key expired\n');
+  const [, lost] = await lockd('history', '--prefix', 'mail/', '--lost');
+  expect(lost.match(/mail\/\w+/g)).toEqual(['mail/batch']);
+  expect(lost).toContain('Not shown: 30 keyed locks that expired without a heartbeat');
+  expect((await lockd('history', 'mail/7'))[1]).toContain('\n    expired without a heartbeat\n');
   const metrics = await (await fetch(`${leader.clientUrl.replace('ws:', 'http:')}/metrics`)).text();
   expect(metrics).toContain('\nlockd_redis_key_expiries_total 30\n');
   expect(metrics).toContain('\nlockd_holds_ended_total{cause="lease-expired"} 30\n');

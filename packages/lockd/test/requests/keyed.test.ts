@@ -487,7 +487,6 @@ describe('keyed requests that a node cannot serve', () => {
     leader.acquire('k');
     expect(noted.mock.calls.map(([bytes]) => Math.sign(bytes))).toEqual([1, -1]);
   });
-
 });
 
 test('a waiting sessionless (HTTP API) acquire gets no lock after its client disconnects, even if it was proposed twice and only the first entry commits', () => {

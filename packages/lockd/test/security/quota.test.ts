@@ -4,12 +4,12 @@ import { expect, test } from 'vitest';
 import { recoveredState, rehearseRecovery } from '../../src/backup/recovered-state.ts';
 import { encodeCommand } from '../../src/lock-table/commands/command.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
+import { hashOf } from '../../src/security/parse-access-file.ts';
 import { LeaderBooks } from '../lock-table/leader-books.ts';
 import { CREDENTIALS, keyedScript, script, story } from '../lock-table/scripts.ts';
 import { chunksOf, restored, tableAt } from '../lock-table/table-fixture.ts';
 import { keyOf } from '../support/http-client.ts';
-import { hashOf } from '../../src/security/parse-access-file.ts';
-import { AccessFixture, tokenOf, Client, kindOf, messageOf } from './access-fixture.ts';
+import { AccessFixture, Client, kindOf, messageOf, tokenOf } from './access-fixture.ts';
 
 const ENTRIES = { a: { use: '', quota: 5 }, b: { use: '', quota: 5 } };
 

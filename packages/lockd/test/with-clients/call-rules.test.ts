@@ -342,7 +342,6 @@ describe('a rejection has the awaiting function in its stack, and the lock in it
     const rejecting = calls.filter(({ title }) => !['client.watch', 'election.observe'].includes(title));
     expect(await check(scene, rejecting, { signal: 7 })).toEqual(rejecting.map(({ title }) => title));
   });
-
 });
 
 describe('an abort', () => {

@@ -115,4 +115,3 @@ test('revokePermit() revokes one holder’s permit, and keeps its slot reserved 
   expect((await semaphore.tryAcquire()).ok).toBe(false);
   expect((await cluster.advanceUntil(semaphore.acquire())).slot).toBe(stuck.slot);
 });
-

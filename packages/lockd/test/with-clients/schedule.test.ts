@@ -394,5 +394,4 @@ describe('the handle of a schedule', () => {
   });
 });
 
-describe('the arguments of schedule()', () => {
-});
+describe('the arguments of schedule()', () => {});

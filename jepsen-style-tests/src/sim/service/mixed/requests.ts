@@ -266,11 +266,7 @@ export function asTick(
  * Returns the generated options without the combinations that the SDK documents as invalid. Also limits waits that
  * could otherwise last forever.
  */
-function validOptions<Options extends RequestOptions>(
-  scope: Scope,
-  given: Options,
-  wanted: Wanted,
-): Options {
+function validOptions<Options extends RequestOptions>(scope: Scope, given: Options, wanted: Wanted): Options {
   const options: { -readonly [Key in keyof RequestOptions]: RequestOptions[Key] } = { ...given };
   if (scope.grants[0]?.lock === undefined) delete options.reentrant;
   if (options.mode === 'shared') delete options.steal;

@@ -1,5 +1,5 @@
-import type { NodeStatus } from '@lockd/client/protocol';
 import { printable } from '@lockd/client/portable';
+import type { NodeStatus } from '@lockd/client/protocol';
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { MAX_SPAN_MS } from './chart.tsx';

@@ -1,5 +1,5 @@
-import { canonicalName, type HolderInfo, type NameInfo, type PastHold } from '@lockd/client/protocol';
 import { printable } from '@lockd/client/portable';
+import { canonicalName, type HolderInfo, type NameInfo, type PastHold } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { endingText } from '../../explain/hold-text.ts';

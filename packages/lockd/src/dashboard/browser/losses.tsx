@@ -1,10 +1,12 @@
-import { LIMITS, type LockHistory, type PastHold } from '@lockd/client/protocol';
 import { printable } from '@lockd/client/portable';
+import { LIMITS, type LockHistory, type NodeStatus, type PastHold } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
+import { missingLossesText } from '../../explain/hold-text.ts';
 import { preciseDurationText } from '../../support/duration-text.ts';
 import { clusterNowMs } from './cluster-time.ts';
 import { connection } from './connection.ts';
+import { lossesIn } from './health.ts';
 import { EndBadge, HISTORY_POLL_MS, HOLDER } from './history.tsx';
 import { Card, type Column, clockText, LockLink, Missing, Name, Table } from './parts.tsx';
 import { type Polled, usePoll } from './polling.ts';
@@ -67,10 +69,18 @@ function useLosses(limit: number, key = ''): Polled<Losses> {
   return usePoll(key, load, { intervalMs: HISTORY_POLL_MS });
 }
 
-/** Lists the latest lost locks, however old. `lostCount` is the node's counter, whose change causes a read. */
-export function LatestLosses({ lostCount }: { readonly lostCount: number }): JSX.Element {
-  const polled = useLosses(LOSSES_SHOWN, String(lostCount));
-  return <LossCard title="Latest losses" polled={polled} rows={polled.data?.holds} empty="No loss is recorded." />;
+/** Lists the latest lost locks, however old. A change of the node's count of losses causes a read. */
+export function LatestLosses({ status }: { readonly status: NodeStatus }): JSX.Element {
+  const polled = useLosses(LOSSES_SHOWN, String(lossesIn(status)));
+  return (
+    <LossCard
+      title="Latest losses"
+      polled={polled}
+      rows={polled.data?.holds}
+      empty="No loss is recorded."
+      note={missingLossesText(status.level)}
+    />
+  );
 }
 
 /** Lists the lost locks whose names contain `text`. The nodes search only by prefix, so the page filters. */
@@ -97,11 +107,13 @@ interface LossCardProps {
   readonly polled: Polled<Losses>;
   readonly rows: readonly PastHold[] | undefined;
   readonly empty: string;
+  readonly note?: string | undefined;
 }
 
-function LossCard({ title, polled, rows, empty }: LossCardProps): JSX.Element {
+function LossCard({ title, polled, rows, empty, note }: LossCardProps): JSX.Element {
   const { data, atMs = 0, error } = polled;
   const notes = [
+    note,
     data && data.missingNodes.length > 0 && printable(`Records of ${data.missingNodes.join(', ')} may be missing.`),
     data && error && `Not updated since ${clockText(atMs)}: ${error.message}.`,
   ].filter(Boolean);

@@ -1,5 +1,14 @@
-import type { CredentialUsage, HolderInfo, Member, NodeStatus, TopFigure, TopOrder, TopReport, TopRow } from '@lockd/client/protocol';
 import { printable } from '@lockd/client/portable';
+import type {
+  CredentialUsage,
+  HolderInfo,
+  Member,
+  NodeStatus,
+  TopFigure,
+  TopOrder,
+  TopReport,
+  TopRow,
+} from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { ownerParts } from '../../explain/owner-text.ts';
@@ -7,7 +16,7 @@ import { durationText, latencyText, preciseDurationText } from '../../support/du
 import { type DashboardStatus, type NodeSummary } from '../dashboard-status.ts';
 import { Chart, type Point } from './chart.tsx';
 import { connection, IS_FROM_COMMAND } from './connection.ts';
-import { disksIn, isReachable, lossesIn, type Sample, type Verdict, verdictOf } from './health.ts';
+import { disksIn, isReachable, type Sample, type Verdict, verdictOf } from './health.ts';
 import { LatestLosses } from './losses.tsx';
 import { ageText, Badge, Card, type Column, countText, LockLink, Missing, Name, Table } from './parts.tsx';
 import { useViewData } from './polling.ts';
@@ -40,7 +49,7 @@ export function Overview({ status, samples, isLive }: OverviewProps): JSX.Elemen
       </div>
       <RefusalsChart samples={samples} />
       <Contention />
-      <LatestLosses lostCount={lossesIn(status)} />
+      <LatestLosses status={status} />
       {status.usage !== undefined && <Usage usage={status.usage} />}
     </>
   );

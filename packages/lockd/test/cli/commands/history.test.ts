@@ -34,3 +34,13 @@ test('lockd history --lost lists the losses of all locks without a name, and of 
   expect((await history('--lost', 'job/1')).stdout.match(/lost: taken by force/g)).toHaveLength(1);
   expect(await history()).toMatchObject({ code: 64, stderr: expect.stringContaining('lockd history --lost') });
 });
+
+test.each([
+  [3, expect.stringContaining('Until lockd finish-upgrade has run')],
+  [4, ''],
+])('lockd history --lost says whether losses can be missing at level %i', async (clusterLevel, stderr) => {
+  const nodes = await TestNodes.start(1, { clusterLevel });
+  onTestFinished(() => nodes.stop());
+  const { clientUrl } = await nodes.leader();
+  expect(await runMain('history', '--lost', '--endpoints', clientUrl)).toMatchObject({ code: 0, stderr });
+});

@@ -125,7 +125,11 @@ describe('requests from the wire', () => {
   test.each<[readonly unknown[], readonly unknown[], readonly unknown[]]>([
     [['complete', 7, 3, 1, 2, 'k', 50, true], [OP.complete, 7, 4, 3, 1, 2, 'k', 50], [1]],
     [['release', 7, 3, 1, 2, [[2, 'max-hold']]], [OP.release, 7, 4, 3, 1, 2], [1]],
-    [['close', 7, 3, 1, [[1, 'lease-expired'], 'junk', [2, 'other'], [2, 'session-expired']]], [OP.close, 7, 4, 3, 1], [[1, 2, 2, 3]]],
+    [
+      ['close', 7, 3, 1, [[1, 'lease-expired'], 'junk', [2, 'other'], [2, 'session-expired']]],
+      [OP.close, 7, 4, 3, 1],
+      [[1, 2, 2, 3]],
+    ],
   ])('%j has its last field in the log only from cluster level 4 on', (message, plain, more) => {
     const commands = [3, 4].map((level) => toCommand(message, 4, level) as Command);
     expect(commands).toEqual([plain, [...plain, ...more]]);
@@ -134,7 +138,9 @@ describe('requests from the wire', () => {
   });
 
   test('an ordinary release has no further byte at cluster level 4', () => {
-    const [before, after] = [3, 4].map((level) => encodeCommand(toCommand(['release', 7, 3, 1, 2], 4, level) as Command));
+    const [before, after] = [3, 4].map((level) =>
+      encodeCommand(toCommand(['release', 7, 3, 1, 2], 4, level) as Command),
+    );
     expect(after).toEqual(before);
   });
 
