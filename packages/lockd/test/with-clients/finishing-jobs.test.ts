@@ -29,7 +29,7 @@ describe.each([3, 4])('at level %i', (level) => {
     expect(await b.inspect('job')).toMatchObject({ holders: [], completionCount: 1 });
     expect(await again()).toEqual({ ran: false });
     await cluster.advance('1m');
-    expect([lock.isHeld(), lock.signal.aborted, errors]).toEqual([false, false, []]);
+    expect([lock.held, lock.signal.aborted, errors]).toEqual([false, false, []]);
   });
 
   test('a job is recorded once if the leader dies as it ends', async () => {
@@ -67,7 +67,7 @@ describe.each([3, 4])('at level %i', (level) => {
   test('a re-entrant acquire that outlives the job keeps the lock', async () => {
     const { a, b } = await setUp();
     const inner = valueOf(await a.once('job', { key: 'k' }, (lock) => a.acquire('job', { reentrant: lock })));
-    expect([inner.isHeld(), await b.tryAcquire('job')]).toEqual([true, undefined]);
+    expect([inner.held, await b.tryAcquire('job')]).toEqual([true, undefined]);
     await inner.release();
     expect(await b.tryAcquire('job')).toBeTruthy();
   });
