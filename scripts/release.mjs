@@ -48,7 +48,7 @@ for (const file of readdirSync(dist).filter((name) => name.endsWith('.tgz'))) {
 ${manifest.name}@${manifest.version}
   ${files} files, ${Math.ceil(content.length / 1024)} kB, sha512-${createHash('sha512').update(content).digest('base64')}
   repository: ${manifest.repository?.url ?? "none: links on the registry's page would lead nowhere (--repository URL)"}
-  npm publish --access public --tag ${version.includes('-') ? 'next' : 'latest'} ./dist/${file}
+  npm publish --access public --tag latest ./dist/${file}${version.includes('-') ? '  # --tag next, once a stable version exists' : ''}
 `);
 }
 const aliased = `lockd@npm:${publishedName}`;

@@ -21,20 +21,30 @@ test.each(['attach', 'publish'])(
 );
 
 test.skipIf(process.platform === 'win32')(
-  'publishing skips what exists, outlasts a refusal, and tags a prerelease',
+  'publishing skips what exists, outlasts a refusal, and hides a prerelease only behind a stable version',
   () => {
     const cwd = mkdtempSync(join(tmpdir(), 'lockd-publish-'));
     onTestFinished(() => rmSync(cwd, { recursive: true }));
     mkdirSync(join(cwd, 'package'));
-    const versions = { '@my-team/early': '1.0.0-rc.1', '@my-team/final': '1.0.0', denied: '1.0.0', existing: '1.0.0' };
+    const versions = {
+      '@my-team/early': '1.1.0-rc.1',
+      '@my-team/final': '1.0.0',
+      denied: '1.0.0',
+      existing: '1.0.0',
+      first: '1.0.0-rc.1',
+      second: '1.0.0-rc.2',
+    };
     for (const [name, version] of Object.entries(versions)) {
       writeFileSync(join(cwd, 'package/package.json'), JSON.stringify({ name, version }));
       execFileSync('tar', ['-czf', `${basename(name)}.tgz`, 'package'], { cwd });
     }
-    const npm = `npm() { case "$*" in 'view existing@1.0.0'*) echo 1.0.0;; view*|*denied*) return 1;; *) shift 4; echo "sent $*";; esac; }`;
+    const npm = `npm() { case "$*" in 'view existing@1.0.0'*|'view @my-team/early dist'*) echo 1.0.0;; 'view second dist'*) echo 1.0.0-rc.1;; view*|*denied*) return 1;; *) shift 4; echo "sent $*";; esac; }`;
     const lastStep = workflow.split('run: |').at(-1);
     const { status, stdout } = spawnSync('bash', ['-ec', `${npm}\n${lastStep}`], { cwd, encoding: 'utf8' });
-    expect([status, stdout.match(/^sent .*/gm)]).toEqual([1, ['sent ./early.tgz --tag next', 'sent ./final.tgz']]);
+    expect([status, stdout.match(/^sent .*/gm)]).toEqual([
+      1,
+      ['sent ./early.tgz --tag next', ...['final', 'first', 'second'].map((name) => `sent ./${name}.tgz --tag latest`)],
+    ]);
   },
 );
 

@@ -117,11 +117,13 @@ jobs:
           status=0
           for archive in ./*.tgz; do
             id=$(tar -xzOf "$archive" package/package.json | node -p 'm = JSON.parse(fs.readFileSync(0)); m.name + "@" + m.version')
-            # A plain install must not get a prerelease.
-            case "${id##*@}" in *-*) tag=(--tag next) ;; *) tag=() ;; esac
+            # A plain install gets `latest`. That must be the newest prerelease until a stable version exists.
+            latest=$(npm view "${id%@*}" dist-tags.latest 2>/dev/null || true)
+            tag=latest
+            if [[ ${id##*@} == *-* && -n $latest && $latest != *-* ]]; then tag=next; fi
             if [ -n "$(npm view "$id" version 2>/dev/null)" ]; then
               echo "::notice::$id is on the registry already, and was skipped"
-            elif ! npm publish --provenance --access public "$archive" "${tag[@]}"; then
+            elif ! npm publish --provenance --access public "$archive" --tag "$tag"; then
               echo "::error::$id was not published"
               status=1
             fi
