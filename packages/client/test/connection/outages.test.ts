@@ -87,7 +87,7 @@ describe('a client that connects in the background', () => {
     cluster.unreachable.clear();
     await world.advance(5000);
     const error = { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('needs cluster level 3') };
-    expect(errors).toMatchObject([error]);
+    expect(errors.slice(0, 2)).toMatchObject([error, error]);
     expect(() => schedule('late')).toThrow(expect.objectContaining(error));
   });
 

@@ -69,7 +69,12 @@ export class Activity implements LockObserver {
     const before = this.#status;
     this.#status = status;
     if (status.term !== before?.term || status.leader !== before.leader) this.times.isLive = false;
-    if (status.role === 'leader' && status.isReady) this.times.isLive = true;
+    if (status.role === 'leader' && status.isReady) this.#caughtUp();
+  }
+
+  #caughtUp(): void {
+    this.times.isLive = true;
+    this.times.hasCaughtUp = true;
   }
 
   /** Call this at the end of each turn. */
@@ -105,7 +110,7 @@ export class Activity implements LockObserver {
       answer: () => {
         this.#isProbing = false;
         const maxLagMs = Math.max(MAX_LAG_MS, this.#electionTimeoutMs / 2);
-        if (this.#clock.nowMs() - startMs <= maxLagMs && this.#status?.leader !== undefined) this.times.isLive = true;
+        if (this.#clock.nowMs() - startMs <= maxLagMs && this.#status?.leader !== undefined) this.#caughtUp();
       },
       fail: () => {
         this.#isProbing = false;

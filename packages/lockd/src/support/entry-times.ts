@@ -14,6 +14,8 @@ const MAX_EXACT_RANGES = 32;
 export class EntryTimes {
   /** Whether entries are applied as they commit. False while the node replays its log or catches up. */
   isLive = false;
+  /** Whether `isLive` has been true since the node started. Until then, entries may be of any age. */
+  hasCaughtUp = false;
   /** Time at which the latest entries were applied. */
   nowMs = 0;
   /**

@@ -45,30 +45,30 @@ describe.each([3, 4])('at level %i', (level) => {
     const job = a.once('job', { key: 'k' }, () => cutOff(2000)).catch((error) => error);
     await cluster.advance(100);
     await (await b.acquire('job', { steal: true })).release();
-    expect(await cluster.advanceUntil(job)).toMatchObject({ code: 'LOCKD_LOCK_LOST', retryable: false });
+    expect(await cluster.advanceUntil(job)).toMatchObject({ code: 'LOCKD_LOST', retryable: false });
     expect(await again()).toEqual({ ran: true, value: 'twice' });
   });
 
   test('a job whose maxHold ends before the record arrives rejects, and frees its lock', async () => {
     const { cluster, a, cutOff, again } = await setUp();
     const job = a.once('job', { key: 'k', maxHold: '1s' }, () => cutOff(4000)).catch((error) => error);
-    expect(await cluster.advanceUntil(job)).toMatchObject({ code: 'LOCKD_LOCK_LOST', retryable: false });
+    expect(await cluster.advanceUntil(job)).toMatchObject({ code: 'LOCKD_LOST', retryable: false });
     expect(await again()).toEqual({ ran: true, value: 'twice' });
   });
 
   test('minHold outlasts the record', async () => {
     const { cluster, a, b } = await setUp();
     await a.once('job', { key: 'k', minHold: '10s' }, () => {});
-    expect(await b.tryAcquire('job')).toBeFalsy();
+    expect(await b.tryAcquire('job')).toMatchObject({ ok: false, because: 'minHold' });
     await cluster.advance('12s');
-    expect(await b.tryAcquire('job')).toBeTruthy();
+    expect((await b.tryAcquire('job')).ok).toBe(true);
   });
 
   test('a re-entrant acquire that outlives the job keeps the lock', async () => {
     const { a, b } = await setUp();
     const inner = valueOf(await a.once('job', { key: 'k' }, (lock) => a.acquire('job', { reentrant: lock })));
-    expect([inner.held, await b.tryAcquire('job')]).toEqual([true, undefined]);
+    expect([inner.held, (await b.tryAcquire('job')).ok]).toEqual([true, false]);
     await inner.release();
-    expect(await b.tryAcquire('job')).toBeTruthy();
+    expect((await b.tryAcquire('job')).ok).toBe(true);
   });
 });

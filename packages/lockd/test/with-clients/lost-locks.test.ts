@@ -110,6 +110,18 @@ test('a loss is still there after the node that received it is killed', async ()
   expect(await losses()).toEqual({ listed: ['app/a max-hold'], counted: { 'max-hold': 1 } });
 });
 
+test('a restarted node does not count the losses in its log again', async () => {
+  const { cluster, connect, metrics } = await setUp();
+  const client = await connect();
+  await client.acquire('a', { maxHold: '2s' });
+  await cluster.advance('5s');
+  await cluster.killLeader();
+  await cluster.restartNodes();
+  await cluster.advance('5s');
+  const counts = metrics().map((text) => /\{cause="max-hold"\} (\d+)/.exec(text)?.[1]);
+  expect(counts.sort()).toEqual(['0', '1', '1']);
+});
+
 test('at cluster level 3, the release of a lost lock frees it, without its reason', async () => {
   const { cluster, connect, losses } = await setUp(3);
   const client = await connect();

@@ -41,6 +41,7 @@ test.each([
 ])('lockd history --lost says whether losses can be missing at level %i', async (clusterLevel, stderr) => {
   const nodes = await TestNodes.start(1, { clusterLevel });
   onTestFinished(() => nodes.stop());
-  const { clientUrl } = await nodes.leader();
-  expect(await runMain('history', '--lost', '--endpoints', clientUrl)).toMatchObject({ code: 0, stderr });
+  const leader = await nodes.leader();
+  await expect.poll(() => leader.status().level).toBe(clusterLevel);
+  expect(await runMain('history', '--lost', '--endpoints', leader.clientUrl)).toMatchObject({ code: 0, stderr });
 });
