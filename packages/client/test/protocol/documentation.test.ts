@@ -5,6 +5,7 @@ import {
   jsonCodec,
   parseClientMessage,
   parseServerMessage,
+  REQUEST,
 } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
 
@@ -12,11 +13,9 @@ const page = readFileSync(new URL('../../../../docs/internals/protocol.md', impo
 const messages = readFileSync(new URL('../../src/protocol/messages.ts', import.meta.url), 'utf8');
 
 test('every client message type of the wire protocol has a docstring', () => {
-  const [, union = ''] = /export type ClientMessage =\n(.*?);\n/s.exec(messages) ?? [];
-  const members = union.split(/^ {2}\| /m);
-  expect(members.length).toBeGreaterThan(20);
-  // After the split, a member's docstring is at the end of the preceding part.
-  expect(members.slice(0, -1).filter((before) => !before.trimEnd().endsWith('*/'))).toEqual([]);
+  const [, table = ''] = /export const REQUEST_DEFINITIONS = \{\n(.*?)\n\}/s.exec(messages) ?? [];
+  const documented = [...table.matchAll(/\*\/\n {2}'?([\w-]+)'?: /g)].map(([, type]) => type);
+  expect(documented).toEqual(Object.keys(REQUEST));
 });
 
 describe('docs/internals/protocol.md', () => {
@@ -41,9 +40,7 @@ describe('docs/internals/protocol.md', () => {
     };
     const messageName = /\| readonly \[\s*'([\w-]+)'/g;
     const expected = [
-      ...['type ClientMessage', 'type ServerMessage']
-        .flatMap((type) => namesIn(type, messageName))
-        .map((name) => `\`["${name}"`),
+      ...[...Object.keys(REQUEST), ...namesIn('type ServerMessage', messageName)].map((name) => `\`["${name}"`),
       ...namesIn('type EndReason', /'([\w-]+)'/g).map((name) => `\`${name}\``),
       ...Object.keys(ACQUIRE_OPTIONS).map((name) => `\`${name}\``),
     ];

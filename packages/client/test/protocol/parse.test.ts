@@ -6,6 +6,7 @@ import {
   parseHello,
   parseServerMessage,
   type RawMessage,
+  REQUEST,
 } from '@lockd/client/protocol';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -101,30 +102,15 @@ describe('what a server accepts', () => {
     expect(JSON.stringify(options.metadata)).toBe(metadata);
   });
 
-  test('parseClientMessage() returns undefined for an unknown message type', () => {
-    expect(parseClientMessage(['frobnicate', 1])).toBeUndefined();
-  });
+  test.each(['frobnicate', 'acquirx', 'constructor', ''])(
+    'parseClientMessage() returns undefined for the unknown message type %j',
+    (type) => {
+      expect(parseClientMessage([type, 1])).toBeUndefined();
+    },
+  );
 
   test('parseClientMessage() throws only ProtocolError for arbitrary input', async () => {
-    const names = fc.constantFrom(
-      'hello',
-      'open',
-      'attach',
-      'renew',
-      'acquire',
-      'acquire-all',
-      'release',
-      'extend',
-      'set-limit',
-      'complete',
-      'close',
-      'ask',
-      'inspect',
-      'watch',
-      'unwatch',
-      'list',
-      'status',
-    );
+    const names = fc.constantFrom(...Object.keys(REQUEST));
     await fc.assert(
       fc.property(names, fc.array(fc.oneof(fc.nat(), anything), { maxLength: 9 }), (name, rest) => {
         toleratesProtocolError(() => parseClientMessage([name, ...rest]));
