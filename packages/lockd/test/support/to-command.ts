@@ -1,19 +1,19 @@
-import type { ClientMessage, RequestOf } from '@lockd/client/protocol';
+import { type ClientMessage, ProtocolError, parseClientMessage, type RawMessage } from '@lockd/client/protocol';
 import { entryOf, type OperationMessage, toCommand as operationCommand } from '../../src/requests/request-table.ts';
 import { attachCommand, openCommand } from '../../src/requests/validation.ts';
 
-/**
- * Converts a client message to a log command with the server's validation. The message is not parsed first, so its
- * fields may have any type.
- */
-export function toCommand(
-  message: readonly unknown[],
-  epoch: number,
-  level: number,
-): ReturnType<typeof operationCommand> {
-  if (message[0] === 'open') return openCommand(message as RequestOf<'open'>, 0);
-  if (message[0] === 'attach') return attachCommand(message as RequestOf<'attach'>);
-  const entry = typeof message[0] === 'string' ? entryOf(message as ClientMessage) : undefined;
+/** Converts a client message, whose fields may have any type, to a log command with the server's parser and validation. */
+export function toCommand(raw: readonly unknown[], epoch: number, level: number): ReturnType<typeof operationCommand> {
+  let message: ClientMessage | undefined;
+  try {
+    message = parseClientMessage([...raw] as RawMessage);
+  } catch (error) {
+    if (error instanceof ProtocolError) return { code: error.code, message: error.message };
+    throw error;
+  }
+  if (message?.[0] === 'open') return openCommand(message, 0);
+  if (message?.[0] === 'attach') return attachCommand(message);
+  const entry = message && entryOf(message);
   if (entry?.kind !== 'operation') return { code: 'LOCKD_PROTOCOL', message: 'no operation' };
   return operationCommand(entry, message as OperationMessage, epoch, level);
 }

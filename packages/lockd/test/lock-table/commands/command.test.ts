@@ -158,23 +158,27 @@ describe('requests from the wire', () => {
   test.each<[string, readonly unknown[], string]>([
     ['no name', ['acquire', 1, 1, 0, '', 0], 'LOCKD_INVALID: a name must not be empty'],
     ['an overlong name', ['acquire', 1, 1, 0, 'é'.repeat(300), 0], 'LOCKD_INVALID: a name must be at most 512'],
-    ['a name that is not a string', ['acquire', 1, 1, 0, 5, 0], 'LOCKD_INVALID: a name must be a string'],
-    ['a negative wait', ['acquire', 1, 1, 0, 'a', -1], 'LOCKD_INVALID: wait'],
+    ['a name that is not a string', ['acquire', 1, 1, 0, 5, 0], 'LOCKD_PROTOCOL: name is not a string'],
+    ['a negative wait', ['acquire', 1, 1, 0, 'a', -1], 'LOCKD_PROTOCOL: wait is not'],
+    ['a wait of -0', ['acquire', 1, 1, 0, 'a', -0], 'LOCKD_INVALID: wait must be a non-negative'],
+    ['an acknowledgement of -0', ['release', 1, 3, -0, 1], 'LOCKD_INVALID: an operation must begin'],
+    ['an empty nonce', ['open', 1, '', 15_000, 0], 'LOCKD_INVALID: a nonce'],
+    ['an overlong nonce', ['open', 1, 'n'.repeat(65), 15_000, 0], 'LOCKD_PROTOCOL: nonce is longer than 64'],
     ['an overlong wait', ['acquire', 1, 1, 0, 'a', 1e12], 'LOCKD_INVALID: wait must be at most'],
     ['a lease of 0', ['acquire', 1, 1, 0, 'a', 0, 0], 'LOCKD_INVALID: lease must be at least 1 ms'],
-    ['the sequence number 0', ['acquire', 1, 0, 0, 'a', 0], 'LOCKD_INVALID: an operation must begin'],
+    ['the sequence number 0', ['acquire', 1, 0, 0, 'a', 0], 'LOCKD_PROTOCOL: seq must be at least 1'],
     [
       'an acknowledgement of its own sequence number',
       ['release', 1, 3, 3, 1],
-      'LOCKD_INVALID: an operation must begin',
+      'LOCKD_PROTOCOL: acked must be below seq',
     ],
     [
       'a reference to a request that is not earlier',
       ['cancel', 1, 3, 0, 3],
       'LOCKD_INVALID: a handle must be the seq of an earlier',
     ],
-    ['a fractional session ID', ['acquire', 1.5, 1, 0, 'a', 0], 'LOCKD_INVALID: an operation must begin'],
-    ['an unknown mode', ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'x' }], 'LOCKD_INVALID: mode'],
+    ['a fractional session ID', ['acquire', 1.5, 1, 0, 'a', 0], 'LOCKD_PROTOCOL: session is not'],
+    ['an unknown mode', ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'x' }], 'LOCKD_PROTOCOL: options.mode is not'],
     [
       'shared permits',
       ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'shared', permits: 2 }],
@@ -193,12 +197,12 @@ describe('requests from the wire', () => {
     [
       'overlong metadata',
       ['acquire', 1, 1, 0, 'a', 0, null, { metadata: { a: 'x'.repeat(5000) } }],
-      'LOCKD_LIMIT: metadata',
+      'LOCKD_PROTOCOL: options.metadata.a is longer than 4096',
     ],
     [
       'a number as a metadata value',
       ['acquire', 1, 1, 0, 'a', 0, null, { metadata: { a: 5 } }],
-      'LOCKD_INVALID: metadata values must be strings',
+      'LOCKD_PROTOCOL: options.metadata.a is not a string',
     ],
     [
       'the same name twice',
@@ -208,14 +212,14 @@ describe('requests from the wire', () => {
     [
       'too many names',
       ['acquire-all', 1, 1, 0, Array.from({ length: 1001 }, (_, i) => `n${i}`), 0],
-      'LOCKD_INVALID: acquire-all takes 1 to 1000',
+      'LOCKD_PROTOCOL: names has more than 1000',
     ],
     ['an overlong job key', ['complete', 1, 2, 0, 1, 'k'.repeat(513), 1], 'LOCKD_INVALID: the key of a once job'],
     ['an overlong `keep`', ['complete', 1, 2, 0, 1, 'k', 367 * 86_400_000], 'LOCKD_INVALID: a completion record'],
     [
       'too many declared held locks',
       ['acquire', 1, 2000, 0, 'a', 0, null, { holding: Array.from({ length: 1025 }, () => 1) }],
-      'LOCKD_INVALID: holding must be an array of at most 1024',
+      'LOCKD_PROTOCOL: options.holding has more than 1024',
     ],
     [
       'an overlong maxHold',
