@@ -31,8 +31,8 @@ test('typesVersions lists every entry point of the published package', () => {
 const pathOf = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url));
 const textOf = (path: string): string => readFileSync(pathOf(path), 'utf8');
 
-test('the stability page lists exactly the published entry points', () => {
-  const rows = textOf('docs/operate/stability.md').matchAll(/^\| `@?lockd[\w/]*` \|(.*)$/gm);
+test('the section on stability lists exactly the published entry points', () => {
+  const rows = textOf('docs/operate/upgrade.md').matchAll(/^\| `@?lockd[\w/]*` \|(.*)$/gm);
   const listed = [...rows].flatMap(([, cell = '']) => cell.match(/(?<=`)@?lockd[\w/]*(?=`)/g) ?? []);
   const published = publicPackages.flatMap((description) =>
     Object.keys(entriesOf(description)).map((entry) => aliasOf(description) + (entry === 'index' ? '' : `/${entry}`)),

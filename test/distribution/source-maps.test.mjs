@@ -1,4 +1,4 @@
-// Follows stack traces of the packed archives to the TypeScript source, as docs/reference/platforms.md describes.
+// Follows stack traces of the packed archives to the TypeScript source, as in docs/operate/troubleshooting.md.
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';

@@ -164,14 +164,17 @@ async function expectRestored(fleet, outside, lastToken) {
 }
 
 describe.concurrent('three machines', { timeout: 3 * HANG_MS }, () => {
-  test("the README's program gets a lock on each, without a command", async (context) => {
+  test('the program of the page on VMs gets a lock on each, without a command', async (context) => {
     const fleet = await fleetOf(context);
-    const program = blockAfter('README.md', 'three-machines.test.mjs').replaceAll('127.0.0.1:711', '10.0.0.');
+    const program = blockAfter('docs/deploy/vms.md', '# VMs and servers').replace(
+      'process.env.LOCKD_PEERS',
+      JSON.stringify(addressesOf([1, 2, 3])),
+    );
     writeFileSync(
-      join(project, 'readme.mjs'),
+      join(project, 'vms.mjs'),
       `${program}await locks.withLock('seat', { wait: Infinity }, ({ token }) => console.log('booking with fencing token', token))`,
     );
-    const start = (machine) => fleet.run(machine, [process.execPath, 'readme.mjs']);
+    const start = (machine) => fleet.run(machine, [process.execPath, 'vms.mjs']);
     const apps = [start(3), start(1)];
     await until('the first warning', () => apps[0].stderr.includes('LOCKD_NO_QUORUM'), HANG_MS);
     expect(apps[0].stderr).toMatch(/10\.0\.0\.2:7101 \(.*\) cannot be reached/);

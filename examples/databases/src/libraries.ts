@@ -33,8 +33,8 @@ export const GUIDE: string = readFileSync(urlOf('docs/guides/fencing.md'), 'utf8
 const PAGES = GUIDE + readFileSync(urlOf('docs/reference/fencing.md'), 'utf8');
 const SNIPPETS = [...PAGES.matchAll(/```(?:js|sql)\n([^]*?)```/g)].map(([, code = '']) => code);
 
-/** The rows of the guide's table. */
-export const LINES: readonly Line[] = [...GUIDE.matchAll(/^\| (.+?) \| (.+?) \| `(\(\w+, \w+\) => .+?)` \|/gm)].map(
+/** The rows of the table of libraries. */
+export const LINES: readonly Line[] = [...PAGES.matchAll(/^\| (.+?) \| (.+?) \| `(\(\w+, \w+\) => .+?)` \|/gm)].map(
   ([, libraries = '', databases = '', code = '']) => ({
     libraries: libraries.split(', '),
     dialects: Object.entries(DIALECTS).flatMap(([dialect, name]) =>
@@ -58,7 +58,7 @@ export function shortName(library: string): string {
 
 export function lineFor(library: string, dialect: string): string {
   const line = LINES.find((each) => each.libraries.includes(shortName(library)) && each.dialects.includes(dialect));
-  if (line === undefined) throw new Error(`docs/guides/fencing.md has no line for ${library} on ${dialect}`);
+  if (line === undefined) throw new Error(`docs/reference/fencing.md has no line for ${library} on ${dialect}`);
   return line.code;
 }
 
@@ -73,7 +73,7 @@ export function guideQuery(library: string, dialect: string, variables: Variable
 
 /** The options that the guide demands for Prisma's `$transaction`, if any. */
 function prismaOptions(): unknown {
-  return evaluate(`return ${/^\| Prisma \|.*`(\{ timeout: .+? \})`/m.exec(GUIDE)?.[1] ?? ''}`, {});
+  return evaluate(`return ${/^\| Prisma \|.*`(\{ timeout: .+? \})`/m.exec(PAGES)?.[1] ?? ''}`, {});
 }
 
 /** The drivers of SQLite need a compiler, and a minute more. */

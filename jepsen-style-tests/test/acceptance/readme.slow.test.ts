@@ -70,7 +70,7 @@ describe('the README and the guides, as written', () => {
   });
 
   test(
-    'the README’s cluster keeps reporting when its leader is killed, and that instance rejoins',
+    'the tutorial’s cluster keeps reporting when its leader is killed, and that instance rejoins',
     async () => {
       const home = mkdtempSync(join(tmpdir(), 'lockd-laptop-'));
       const first = await reservePorts(103);
@@ -78,10 +78,13 @@ describe('the README and the guides, as written', () => {
       const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
       writeFileSync(
         file,
-        block(README, 'js', 'autoInit').replaceAll(/711(\d)/g, (_, at) => `${ports[at - 1]}`),
+        block(readPage('docs/start/tutorial.md'), 'js', 'autoInit')
+          .replace('({ scheduledAt }) => {', '({ scheduledAt, token }) => { console.log(token)')
+          .replace('*/5', '*/2'),
       );
       const secret = 'only-for-a-test-on-this-machine-alone';
-      const env = { HOME: home, XDG_STATE_HOME: home, LOCKD_SECRET: secret };
+      const peers = ports.map((port) => `127.0.0.1:${port}`).join();
+      const env = { HOME: home, XDG_STATE_HOME: home, LOCKD_PEERS: peers, LOCKD_SECRET: secret };
       const start = (port: number) => new Subprocess(process.execPath, [file, `${port}`], { env });
       const instances = ports.map(start);
       onTestFinished(async () => {
@@ -90,7 +93,6 @@ describe('the README and the guides, as written', () => {
         rmSync(home, { recursive: true });
       });
       const tokens = () => instances.flatMap(({ stdout }) => stdout.match(/\d{16}/g) ?? []).map(Number);
-      const peers = ports.map((port) => `127.0.0.1:${port}`).join();
       const leaderOfThree = async () => {
         const { code, stdout } = await lockd('status', '--check', '--peers', peers, '--secret', secret);
         return code === 0 ? /^(?=.* {2}leader ).*127\.0\.0\.1:(\d+)/m.exec(stdout)?.[1] : undefined;

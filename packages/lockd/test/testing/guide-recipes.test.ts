@@ -14,7 +14,6 @@ const SNIPPETS = [
   ...readdirSync(GUIDES),
   '../reference/calls.md',
   '../reference/jobs.md',
-  '../reference/loops.md',
   '../reference/batches.md',
 ].flatMap((page) =>
   [...readFileSync(new URL(page, GUIDES), 'utf8').matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => ({
@@ -446,14 +445,6 @@ describe('the batch recipes', () => {
       await cluster.advance(100);
     }
     expect(indexed).toEqual(['1.0', '1.1']);
-  });
-
-  test('for the move to `each` skip the items of the hand-written loop', async () => {
-    const { effects, start, retry } = await shop('invoice 2');
-    await start('let failures');
-    await start("each('send', activeCustomers()");
-    await retry();
-    expect(effects).toEqual(['invoice 1', 'invoice 3', 'invoice 2']);
   });
 });
 

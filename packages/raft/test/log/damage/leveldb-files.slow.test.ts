@@ -16,7 +16,7 @@ import { sample } from './sample.ts';
  * write-ahead file, a snapshot and a vote. It must either contain everything that was acknowledged, or be refused at
  * this start and the next. It must never open with data missing.
  *
- * Not covered (see docs/reference/failures.md): the last 10 ms before a crash, which the marker file (the record of
+ * Not covered (see docs/reference/guarantees.md): the last 10 ms before a crash, which the marker file (the record of
  * the last synced write) may not include yet.
  */
 
