@@ -82,7 +82,10 @@ test('the manual and the files in deploy/ mention only metrics that exist', () =
     'deploy/grafana-dashboard.json',
   ];
   // Compose names its volumes like metrics.
-  const text = files.map(textOf).join('\n').replaceAll(/^docker volume .*/gm, '');
+  const text = files
+    .map(textOf)
+    .join('\n')
+    .replaceAll(/^docker volume .*/gm, '');
   const named = found(text, /(?<![\w#])(lockd_\w+?)(?:_bucket)?\b/g);
   expect(named.length).toBeGreaterThan(20);
   expect(named.filter((name) => !declared.includes(name))).toEqual([]);

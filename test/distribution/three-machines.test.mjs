@@ -166,10 +166,7 @@ async function expectRestored(fleet, outside, lastToken) {
 describe.concurrent('three machines', { timeout: 3 * HANG_MS }, () => {
   test('the program of the page on VMs gets a lock on each, without a command', async (context) => {
     const fleet = await fleetOf(context);
-    const program = blockAfter('docs/deploy/vms.md', '# VMs and servers').replace(
-      'process.env.LOCKD_PEERS',
-      JSON.stringify(addressesOf([1, 2, 3])),
-    );
+    const program = blockAfter('docs/deploy/vms.md', '# VMs and servers');
     writeFileSync(
       join(project, 'vms.mjs'),
       `${program}await locks.withLock('seat', { wait: Infinity }, ({ token }) => console.log('booking with fencing token', token))`,
