@@ -118,7 +118,7 @@ test('a restarted node does not count the losses in its log again', async () => 
   await cluster.killLeader();
   await cluster.restartNodes();
   await cluster.advance('5s');
-  const counts = metrics().map((text) => /\{cause="max-hold"\} (\d+)/.exec(text)?.[1]);
+  const counts = metrics().map((text) => /\{cause="max-hold"\} (\d+)/.exec(text)?.[1] ?? '');
   expect(counts.sort()).toEqual(['0', '1', '1']);
 });
 
