@@ -10,7 +10,7 @@ import { atExit } from '../../../support/at-exit.ts';
 const STDERR = 2;
 const CODE: WarningCode = 'LOCKD_EXIT_WITHOUT_LEAVE';
 const MESSAGE =
-  'this process exits before locks.cluster.leave() or locks.close() has finished, and it is the last process of a lockd voter. The vote was not handed over, so a deploy that replaces the disks loses the cluster. In a handler for SIGTERM and SIGINT, call leave() first, and await close() last. In Next.js, also set NEXT_MANUAL_SIG_HANDLE=true';
+  'this process exits before locks.cluster.leave() or locks.close() has finished, and it is the last process of a lockd voter. The vote was not handed over, so a deploy that replaces the disks loses the cluster. In a handler for SIGTERM and SIGINT, await close() before the process exits. In Next.js, also set NEXT_MANUAL_SIG_HANDLE=true';
 
 const checks = new Set<() => boolean>();
 
