@@ -3,7 +3,7 @@ import { applicationTimeOf, systemTimeOf, type TimeSource } from './fake-timers.
 
 /** Time and event loop scheduling. All code in this package that needs either receives a `Clock`. */
 export interface Clock extends RaftClock {
-  /** Wall clock in Unix milliseconds. Use it only for display, never for a decision. */
+  /** Wall clock in Unix milliseconds. It can jump in either direction, so measure durations with `nowMs`. */
   wallMs(): number;
   /**
    * Monotonic time with fractions of a millisecond, for measurements. The method is optional, so read it through the
