@@ -4,13 +4,13 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Application, Converter, makeRecursiveVisitor, ReflectionKind, TSConfigReader } from 'typedoc';
 import { anchorOf, code, definitions, fenced } from './markdown.mjs';
-import { MODULES, TOPICS, topicOf } from './topics.mjs';
+import { MODULES, OMITTED, SUMMARIZED, TOPICS, topicOf, UNEXPORTED } from './topics.mjs';
 
 const { Class, Constructor, Function: FunctionKind, Interface, Method, Module, TypeAlias, Variable } = ReflectionKind;
 const KINDS = [FunctionKind, Variable, Class, Interface, TypeAlias];
 /** The groups of declarations, in the order in which a page shows them. */
 const GROUPS = ['Functions', 'Objects', 'Options', 'Errors', 'Types and constants'];
-const NOT_EXPORTED = '*Not exported by this module. It is listed because other declarations use it.*';
+const NOT_EXPORTED = '*This type is not exported.*';
 /** A longer signature gets a line for each parameter. */
 const SIGNATURE_COLUMNS = 90;
 
@@ -20,11 +20,12 @@ export async function apiPages(entries) {
   const { client: clientFile, ...files } = entries;
   const modules = await convert({ client: clientFile, ...files });
   showEachUnderTick(modules[0]);
-  // Also document the types that are used but not exported. The loop visits what it adds.
   const exported = new Set(modules.flatMap(({ exports }) => exports));
-  const shown = new Set(exported);
-  for (const declaration of shown) for (const used of typesUsedBy(declaration)) shown.add(used);
-  for (const module of modules) module.children = module.children.filter((child) => shown.has(child));
+  const names = new Set(modules.flatMap(({ children }) => children.map(({ name }) => name)));
+  for (const name of [...OMITTED, ...UNEXPORTED, ...Object.keys(SUMMARIZED)])
+    if (!names.has(name)) throw new Error(`no entry point has ${name}: correct tools/reference/topics.mjs`);
+  const isShown = (child) => (exported.has(child) ? !OMITTED.includes(child.name) : UNEXPORTED.includes(child.name));
+  for (const module of modules) module.children = module.children.filter(isShown);
   const [client, ...others] = modules;
   const topics = TOPICS.map((topic) => ({
     ...topic,
@@ -273,6 +274,7 @@ class Page {
     const { name, kind, type, extendedTypes = [] } = declaration;
     const heading = `## ${this.#places.get(declaration).heading}`;
     if (kind === FunctionKind) return [heading, ...this.#calls(declaration)];
+    if (Object.hasOwn(SUMMARIZED, name)) return [heading, ...this.#description(declaration), SUMMARIZED[name]];
     const bases = extendedTypes.map(({ reflection }) => reflection).filter((base) => this.#places.has(base));
     // Abbreviate inline object types, because TypeDoc would print their methods as `any`. Their members are listed
     // separately.
@@ -294,7 +296,6 @@ class Page {
           kind === Variable ? `const ${name}: ${type}` : `type ${name}${generics(declaration)} = ${definition}`,
         ),
       ...this.#description(declaration),
-      type && this.#seeAlso([declaration]),
       bases.length > 0 && `Also has the members of ${bases.map((base) => this.#link(base)).join(' and ')}.`,
       shared.length > 0 && `Shared options: ${shared.map((option) => this.#link(option)).join(', ')}.`,
       definitions(members.filter((member) => !hasHeading(declaration, member)).map((member) => this.#field(member))),
@@ -346,14 +347,7 @@ class Page {
     return [
       fenced('ts', signatures.map((each) => signatureText(each, flags.isOptional)).join('\n')),
       ...new Set(signatures.flatMap((signature) => this.#description(signature))),
-      this.#seeAlso(signatures),
     ];
-  }
-
-  #seeAlso(reflections) {
-    const used = new Set(reflections.flatMap((each) => [...typesUsedBy(each)]));
-    const links = [...used].filter((each) => this.#places.has(each)).map((declaration) => this.#link(declaration));
-    return links.length > 0 && `See ${links.join(', ')}.`;
   }
 
   /**
@@ -364,7 +358,8 @@ class Page {
     const declaration = this.#places.has(target) ? target : target?.parent;
     if (!this.#places.has(declaration)) return code(text);
     const { page, heading: ofDeclaration } = this.#places.get(declaration);
-    const isSection = target !== declaration && hasHeading(declaration, target);
+    const isSection =
+      target !== declaration && hasHeading(declaration, target) && !Object.hasOwn(SUMMARIZED, declaration.name);
     const heading = isSection ? `${declaration.name}.${target.name}` : ofDeclaration;
     return `[${code(text)}](${page === this.#name ? '' : this.#pathTo(page)}${anchorOf(heading)})`;
   }
