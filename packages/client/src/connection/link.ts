@@ -18,6 +18,8 @@ import type { Connection, ConnectionHandler, Transport } from './transport.ts';
 /**
  * The callbacks through which a connection (`Link`) reports to its owner. Each receives the connection, because the
  * owner may have several.
+ *
+ * `Connector` and `ClusterIdCheck` implement it.
  */
 export interface LinkOwner {
   /** Called when the connection is open. Returns the `hello` handshake message, which is sent first. */

@@ -1,6 +1,10 @@
 /**
- * The field `each` of an `exists` note: `STEP/STATE/DONE/FAILED/TOTAL/TICK/TOKEN`, followed by `/runNow` for a `runNow()`
- * that has not succeeded. Later releases may append parts.
+ * The field `each` of an `exists` note: `STEP/STATE/DONE/FAILED/TOTAL/TICK/TOKEN`, followed by `/runNow` for a
+ * `runNow()` that has not succeeded. Later releases may append parts.
+ *
+ * The counts share that note, because a new type of note would not work on nodes of the last release, which would spend
+ * a tick's four reserved records on it. A write of counts retires the old note only after its own confirmation, so
+ * after a crash, a refusal or `close()`, a second note can stay until the next write.
  */
 import type { ScheduleBatch } from '../protocol/schedule-list.ts';
 

@@ -35,6 +35,21 @@ interface Suspect {
 /**
  * Implements `onCrash: 'release'` in an instance: reports the ended processes of its data directory to the leader's
  * `CrashWatch`, and removes their sockets. It runs while there are sockets, most often just after an event.
+ *
+ * The leader cannot reach the sockets, so a report takes these steps:
+ * 1. The witness probes the folder at its start, and when a process registers or is lost. Because a process may die
+ *    before it registers, the probes continue while there are sockets, at intervals that grow to 5 s. An empty folder
+ *    is read again when a client connects.
+ * 2. It sends the sockets that refuse connections to the leader, in the control operation `witness`. The leader finds
+ *    their sessions in an index.
+ * 3. It probes those again, because only a refusal after the session began is proof, and reports them as ended. It
+ *    removes the others.
+ * 4. The leader's `CrashWatch` expires the sessions of each reported process.
+ *
+ * A copied disk has other inodes, and matches no session. The leader accepts no report, on one machine or several,
+ * while a session of that process is connected to it. The report is false if that lasts for 5 s, and is never repeated
+ * to another leader. In both cases, the instance removes the socket. Process IDs prove nothing here, because cloned
+ * machines share them.
  */
 export class CrashWitness {
   readonly #dependencies: CrashWitnessDependencies;

@@ -4,7 +4,11 @@ import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import { Responder, type ResponderNode } from '../requests/responder.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 
-/** How a connection reports to the gateway. */
+/**
+ * How a connection reports to the gateway.
+ *
+ * `Gateway` has the callbacks.
+ */
 export interface ConnectionEvents extends ResponderNode {
   /**
    * Handles the messages from position `from` on (default: all). If this takes too long, the gateway hands the rest

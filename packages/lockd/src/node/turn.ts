@@ -11,6 +11,9 @@ import type { NodeParts } from './node-parts.ts';
  * leases: a renewal or release that arrived in time enters the log before the expiry of its session.
  *
  * A part is skipped if its `hasWork` is false. Running such a part must have no effect, which a simulator test checks.
+ * `hasWork` reads only the part's own queue, due time or inputs, and no other code sets a flag for it.
+ *
+ * Heartbeats give the periodic tasks their turns. A leader without other members has none, and sets its `TurnTimer`.
  */
 export function turn(node: NodeParts): void {
   const { turns, driver, requests, gateway, leaseDriver, downtime, transport, timings } = node;

@@ -59,6 +59,7 @@ export type GatewayPayload =
   | { readonly type: 'admin'; readonly id: number; readonly json: string }
   | { readonly type: 'admin-answer'; readonly id: number; readonly json: string };
 
+/** Sends lockd's own messages, as opposed to Raft's, to a peer. `PeerTransport` implements it. */
 export interface AppSender {
   /** Sends a message to a node. Returns false if there is no link to it, or if the link's queue is full. */
   sendApp(to: NodeId, payload: AppPayload): boolean;

@@ -1,6 +1,8 @@
 /**
  * A connection that carries whole frames: a WebSocket of `ws`, or a simulated one. Events are as in `ws`. `close` is
  * always emitted exactly once, as the last event.
+ *
+ * `PortSocket` implements it for a node in a worker thread.
  */
 export interface FrameSocket {
   /** {@link SOCKET_OPEN} from the event `open` until one side closes. */

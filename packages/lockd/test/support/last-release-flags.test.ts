@@ -1,4 +1,4 @@
-/** The table "What the last release reads" of docs/internals/compatibility.md. Today's code reads little of it. */
+/** The flags and fields that `last-release-flags.ts` lists. Today's code reads few of them. */
 import { PROTOCOL_VERSION } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
 import { encodeText } from '../../src/peers/handshake.ts';

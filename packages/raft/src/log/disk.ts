@@ -54,7 +54,11 @@ export type DatabaseOperation =
   | { readonly type: 'put'; readonly key: string; readonly value: Uint8Array }
   | { readonly type: 'del'; readonly key: string };
 
-/** An ordered database. Its keys are short ASCII strings. */
+/**
+ * An ordered database. Its keys are short ASCII strings.
+ *
+ * `LevelDatabase` implements it on real files.
+ */
 export interface LogDatabase {
   /**
    * Applies the operations atomically. With `sync`, they are durable when the promise resolves, and otherwise after the

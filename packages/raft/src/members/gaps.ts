@@ -7,6 +7,16 @@ const GAPS_MAX = 1000;
 /**
  * The indexes that a log has skipped when its only voter started from a copy. Another log that has one of them
  * continues the original, and so differs from this one.
+ *
+ * An only voter that starts from a copied directory cannot know which indexes the original has used since. So it
+ * commits and applies its whole log, and then replaces the log by a snapshot of that same state, at the index of the
+ * current time in microseconds (`Lifecycle.raiseIndex`). Sessions, locks and records stay, so a false alarm, as on a
+ * file system with unstable inode numbers, costs only a snapshot. The directory stays marked as a copy until that
+ * snapshot is durable.
+ *
+ * The snapshot's registry lists the skipped ranges as `gaps`. Raft compares logs only by index and term, and would take
+ * a learner's entries in a gap for part of the snapshot. So a node stops if its log and its leader's differ in that
+ * way. The last release ignores the list.
  */
 export class Gaps {
   /** Ascending. */

@@ -3,6 +3,8 @@ import type { EntryRun } from '../core/entry-run.ts';
 /**
  * The state machine that the log is applied to. All calls are synchronous and in log order. `apply` receives every
  * committed entry of any kind (see ENTRY_KIND), and must not throw on any input.
+ *
+ * In lockd, `LockStateMachine` implements it, and calls `LockTable`.
  */
 export interface StateMachine {
   apply(run: EntryRun): void;

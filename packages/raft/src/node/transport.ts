@@ -102,6 +102,8 @@ export type PeerPayload =
  * Carries messages between nodes. It may lose, duplicate, delay and reorder them. Messages to one peer are batched into
  * one frame per turn. Sending never blocks: if its queue is full, a transport drops the message and calls
  * `onUnreachable`.
+ *
+ * In lockd, `PeerTransport` implements it.
  */
 export interface Transport {
   send(message: Message): void;
@@ -131,7 +133,11 @@ export type PeerVerdict =
       readonly reason: string;
     };
 
-/** Callbacks from a transport to the driver, which processes them at the end of the event loop iteration. */
+/**
+ * Callbacks from a transport to the driver, which processes them at the end of the event loop iteration.
+ *
+ * `PeerHandler` implements it.
+ */
 export interface TransportHandler {
   onMessage(message: Message): void;
   onSnapshot(from: NodeId, transfer: SnapshotTransfer): void;

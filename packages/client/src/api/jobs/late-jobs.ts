@@ -6,6 +6,18 @@ import type { HeldLock } from '../held-lock.ts';
 /**
  * Lets `close({ drain })` stop a batch between two items. A late job has started during the drain, inside a lock whose
  * signal was read. If that signal aborted while the job runs, the job could not be recorded, and would run again.
+ *
+ * The overtime lasts for at most the margin: `drain` or half of `releaseTimeout`, whichever is less.
+ * 1. When `drain` ends, `close()` checks for running `once` and `cronJob` jobs that started during the drain, inside a
+ *    lock whose signal was read. If there are none, the signals abort at once.
+ * 2. Otherwise no signal aborts until those jobs have ended, or the margin is over.
+ * 3. Meanwhile, the client starts no other job, unless it is nested in one of them. A new job waits, whatever its
+ *    `wait`, but its `signal` option ends that wait. Afterwards, it rejects with `LOCKD_LOST` if an enclosing lock's
+ *    signal was read. Otherwise it requests its lock.
+ * 4. A job that has requested its lock earlier, and gets it meanwhile, releases it and waits in the same way. It loses
+ *    its place in the queue, so the order of waiting jobs can change. That grant starts its `minHold`.
+ * 5. A tick that throws meanwhile counts as interrupted, so another instance repeats it. So does a tick that reaches
+ *    its `maxHold`, which also ends the margin.
  */
 export class LateJobs {
   /** The running jobs that started during the drain, with the locks around each. In the overtime, only late ones. */

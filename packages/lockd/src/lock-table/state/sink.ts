@@ -59,6 +59,8 @@ export interface ChangeListener {
  * replica makes the same calls. The node to which a session's client is connected uses them to send responses, and the
  * leader uses them to track lease deadlines. Frequent callbacks take primitive arguments instead of objects, so that
  * nodes that send no response allocate nothing. Implementations must not call back into the table.
+ *
+ * `NodeSink` implements it, and calls `Sessions` and `LeaseManager`.
  */
 export interface TableSink extends Partial<LockObserver> {
   /**

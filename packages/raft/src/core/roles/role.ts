@@ -1,7 +1,11 @@
 import type { NodeId, Term } from '../ids.ts';
 import type { Message } from '../message.ts';
 
-/** How a role handles each event. Every message that arrives here has this node's term, except a granted pre-vote. */
+/**
+ * How a role handles each event. Every message that arrives here has this node's term, except a granted pre-vote.
+ *
+ * `Leader`, `Follower`, `PreCandidate` and `Candidate` implement it.
+ */
 export interface RoleBehaviour {
   receive(message: Message): void;
   tick(): void;
