@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { COMMANDS } from '../packages/lockd/src/cli/command-table.ts';
 import { readRepository } from './architecture/repository.ts';
 import { pages } from './documentation/pages.ts';
+import { PRIVATE_HOOKS } from './documentation/private-hooks.ts';
 
 const texts = readRepository();
 
@@ -170,13 +171,10 @@ test('no page, docstring or example has a signal handler that a second signal wo
 });
 
 test('the list of private hooks names existing hooks and tests, and each member that begins with an underscore', () => {
-  const pathOf = (name: string): string => (/^(?:scripts|test)\//.test(name) ? name : `packages/${name}`);
-  const rows = [...textOf('docs/internals/private-hooks.md').matchAll(/^\|[^`\n]*`(.+?)`.*`(.+)` \| `(.+)` \|$/gm)].map(
-    ([, hook = '', source = '', check = '']) => ({ hook, source: pathOf(source), check: pathOf(check) }),
-  );
-  expect(rows.filter(({ hook, source, check }) => !textOf(source).includes(hook) || !texts.has(check))).toEqual([]);
+  const stale = PRIVATE_HOOKS.filter(({ hook, source, check }) => !textOf(source).includes(hook) || !texts.has(check));
+  expect(stale).toEqual([]);
   const used = [...texts]
     .filter(([path]) => /^packages\/\w+\/src\//.test(path))
     .flatMap(([source, text]) => found(text, /[\w)?]\.(_+[a-z]\w+)/gi).map((hook) => `${source} ${hook}`));
-  expect(rows.map(({ hook, source }) => `${source} ${hook}`)).toEqual(expect.arrayContaining(used));
+  expect(PRIVATE_HOOKS.map(({ hook, source }) => `${source} ${hook}`)).toEqual(expect.arrayContaining(used));
 });

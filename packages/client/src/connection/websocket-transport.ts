@@ -77,6 +77,7 @@ export function transportFor(owner: 'application' | 'embed', options: WebSocketT
   const { headers, agent } = options;
   const problem = headers === undefined ? undefined : headersProblem(headers);
   if (problem !== undefined) throw invalid(`\`headers\`: ${problem}`);
+  // Node.js calls this undocumented method of every HTTP agent.
   if (agent !== undefined && typeof (agent as { readonly addRequest?: unknown } | null)?.addRequest !== 'function')
     throw invalid('`agent` must be an http.Agent, such as that of the package https-proxy-agent');
   const socketOptions: SocketOptions = { tls: tlsOf(options), headers, agent, isDirect: owner === 'embed' };

@@ -59,6 +59,7 @@ export function usageHint(problem: string, words: readonly string[]): string | u
     const names = COMMANDS.filter(({ name }) => name.startsWith(`${command.name} `)).map(({ name }) => name);
     return `The commands are: ${names.join(', ')}.`;
   }
+  // Recognize the mistake by commander's message, to add a remedy.
   if (problem.includes('missing required argument')) return usageOf(command);
   if (!problem.includes('too many arguments')) return undefined;
   const text = command.flags?.find(

@@ -342,5 +342,6 @@ function keyOf(stream: Socket): string | Socket {
 
 /** Returns the file descriptor of the connection, or -1 on systems without one. */
 function handleOf(stream: Socket): number {
+  // A high number shows that few descriptors are left. Node.js has no public API for it.
   return (stream as { readonly _handle?: { readonly fd?: number } })._handle?.fd ?? -1;
 }

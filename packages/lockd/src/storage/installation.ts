@@ -23,6 +23,7 @@ let needsWorkingDirectory = false;
  * directory is deleted. `cause` is the error of a failed start.
  */
 export function installationError(cause?: NodeJS.ErrnoException): NodeStartError | undefined {
+  // Only the name of the system call shows that the working directory was deleted.
   needsWorkingDirectory ||= cause?.syscall === 'uv_cwd';
   const errorFor = (problem: string): NodeStartError => {
     const message = `this process cannot start a node, because ${problem} while it was running: restart this process`;

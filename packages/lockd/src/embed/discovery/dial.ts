@@ -12,6 +12,7 @@ const MAX_FRAME_BYTES = 1024 * 1024;
 export function dialControl(client: string, tls: SecretTls): WebSocket {
   const options = { ...tls, perMessageDeflate: false, maxPayload: MAX_FRAME_BYTES, lookup: queuedLookup };
   return directWebSocket(client, () => new WebSocket(client, SUBPROTOCOL_CONTROL, options)).on('error', (error) => {
+    // A standalone node accepts no control connection, which ws reports only in its message.
     const problem = /subprotocol/.test(error.message)
       ? 'it is a standalone node, not an embedded instance'
       : tlsProblem(error, client, tls);
