@@ -61,7 +61,7 @@ describe('CLI flags in the manual', () => {
     found(textOf(page), /(?<![\w-])--[a-z][a-z-]+/g).filter((flag) => !flagsOfOthers.includes(flag));
 
   // These pages describe the flags of the repository's tools instead of the CLI.
-  const ofTools = /^docs\/internals\/(?:comparison|fault-injection|recipes|repository|tests)\.md$/;
+  const ofTools = /^docs\/internals\/(?:fault-injection|recipes|releasing|tests)\.md$/;
   test.each([...pages.keys()].filter((page) => page.startsWith('docs/') && !ofTools.test(page)))(
     '%s mentions only CLI flags that exist',
     (page) => {

@@ -218,7 +218,7 @@ await test('for each exact question, the answer is the first result', async () =
 
 await test('the search omits the pages for contributors', async () => {
   assert.equal(
-    (await missedOf({ 'the life of an instance': 'internals/', 'design decisions': 'internals/' })).length,
+    (await missedOf({ 'recipes for changes': 'internals/', 'design decisions': 'internals/' })).length,
     2,
   );
 });

@@ -1,4 +1,9 @@
-/** Links this checkout's driver with the sources of one version, which thus needs no installation or compilation. */
+/**
+ * Links this checkout's driver with the sources of one version, which thus needs no installation or compilation.
+ *
+ * The driver may thus import only what every compared version has. Outcomes are kept in `.tsbuild/compare` under the
+ * hash of that bundle, so a repeated command measures only what has changed.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';

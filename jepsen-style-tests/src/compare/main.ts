@@ -22,6 +22,13 @@ Compares the availability of two versions in simulation. A version is a commit, 
   --planted NAME       plant a regression in the candidate, to test the comparison
   --trace              print the events of the candidate's runs
 
+A row has a lasting condition, an event, and three or five instances. It runs with one seed.
+If either version is worse, the seeds of --confirm decide.
+
+A loss that only some seeds have can be missed, or make an unchanged row worse by chance.
+Repeat a doubtful row with another --seed. The comparison checks no safety property. It does
+not cover standalone or mixed clusters, or the drain of close().
+
 Exits with 1 if a row is worse, and with 2 for an invalid command line.`;
 
 const TEXT = { type: 'string' } as const;

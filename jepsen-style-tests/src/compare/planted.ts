@@ -1,7 +1,12 @@
 import type { Edit } from '../sim/planted/edit.ts';
 import type { Measure } from './verdict.ts';
 
-/** A loss of availability that the comparison must report. */
+/**
+ * A loss of availability that the comparison must report.
+ *
+ * Each names a row and a column that must report it. `FULL_TESTS=1 npx --no-install vitest run compare.slow` checks
+ * them all.
+ */
 export interface Regression {
   readonly name: string;
   /** Its `module` is a source file, because the comparison links sources. */

@@ -1,4 +1,12 @@
-/** The situations that are compared. Faults aim by role and time, because one seed gives two versions different runs. */
+/**
+ * The situations that are compared. Faults aim by role and time, because one seed gives two versions different runs.
+ *
+ * A row has a lasting condition, an event, and three or five instances. The faults end 18 s after the event, which is
+ * longer than a session's TTL.
+ *
+ * In the few rows whose name has `contended`, the clients also call `withLock` on one name, 60 times a second in all,
+ * and hold it for 2 ms. These rows cost several times as much as the others.
+ */
 import type { Instance } from './instance.ts';
 import type { Stage } from './stage.ts';
 

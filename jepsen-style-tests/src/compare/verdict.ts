@@ -23,12 +23,17 @@ const WAIT: Omit<Rule, 'title'> = {
   format: (ms) => (ms / 1000).toFixed(1),
 };
 
+/**
+ * Each client holds one lock, and takes a free one about every 2 s. A client counts until it is closed, killed or cut
+ * off. A wait that has failed or has not ended counts until the end of the run.
+ */
 export const RULES: Readonly<Record<Measure, Rule>> = {
   locks: { ...COUNT, title: 'lost locks' },
   quorums: { ...COUNT, title: 'lost quorums' },
   pauseMs: { ...WAIT, title: 'pause (s)' },
   firstLockMs: { ...WAIT, title: 'first lock (s)' },
-  // Most of this time is the session's TTL, and a run ends before twice that has passed.
+  // Most of this time is the session's TTL, and a run ends before twice that has passed. The time since the holder's
+  // last renewal varies by 5 s.
   deadHolderMs: { ...WAIT, title: 'dead holder (s)', limit: (before) => before + 5000 },
   contendedMs: { title: 'contended (ms)', total: median, limit: (before) => 2 * before + 5, format: String },
 };

@@ -3,7 +3,14 @@ import { basename, dirname, join, relative, sep } from 'node:path';
 import type { Random } from '../random.ts';
 import type { Call } from './trace.ts';
 
-/** What survives a power failure. "Power failures" in docs/internals/fault-injection.md defines them. */
+/**
+ * What survives a power failure. In both models, the names on one machine's disk change in order. A sync of a file
+ * commits the changes up to its creation, and a sync of a directory those up to its last one. Of what was not synced,
+ * there survives:
+ * - `synced`: nothing.
+ * - `journal`: a random prefix of the changes of names, a file's old or new length, and each 512-byte sector with a
+ *   chance of one half.
+ */
 export const MODELS = ['synced', 'journal'] as const;
 export type Model = (typeof MODELS)[number];
 

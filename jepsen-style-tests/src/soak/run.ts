@@ -1,3 +1,21 @@
+/**
+ * Each process calls `embed()` with `onCrash: 'release'`, and uses locks, a semaphore, an election, `once`, two short
+ * schedules, a hand-written loop of `once` items that outlasts every drain, and a schedule that runs a batch of 45
+ * items with `each`. That batch takes about 14 s and outlasts its interval on purpose, so one is nearly always running.
+ * The faults include deploys, an orderly stop of all, a wiped disk, and full thread pools, which must cost no session.
+ * The checks in this folder stream the processes' shared `journal.ndjson`, so memory does not limit a run.
+ *
+ * These checks fail for overlapping locks, for a job, tick or item that is lost or repeated without a report, for a
+ * message that no fault explains, and for a slow recovery. In runs of two hours or more, they also fail if an
+ * undisturbed process grows by 5% in the second half.
+ *
+ * Unless `--faults` omits it, the first fault is `restart-batch`. It stops the process that runs the batch with
+ * SIGTERM, and waits for the next batch. The run is then inconclusive unless the journal shows a batch that was
+ * continued after an orderly stop.
+ *
+ * The session TTL is the SDK's default. `--ttl 5000` fits more faults into a run, but needs spare CPU time: a takeover
+ * that lasts two thirds of the TTL loses sessions, which fails a deploy. The output notes a high load.
+ */
 import { writeFile } from 'node:fs/promises';
 import { availableParallelism, loadavg } from 'node:os';
 import { join } from 'node:path';

@@ -1,6 +1,9 @@
 /**
  * A fleet as a finite state machine around the real membership policy. Raft, the controller and the orchestrator are
  * abstract, and every disk ends with its instance. There are no partitions, failure domains or restarts.
+ *
+ * Full clusters have four or six seats, and no disk is full. Shorter timers fire before longer ones, so the search
+ * assumes that spare instances ask to join within 3 s.
  */
 import { type NodeId, nodeId } from '@lockd/raft';
 import { type MembershipPolicy, timing } from 'lockd/service';

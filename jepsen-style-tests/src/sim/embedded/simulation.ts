@@ -1,3 +1,24 @@
+/**
+ * A seed of the world `embedded` creates a cluster, and plays two scenarios. `--fault` selects one by its name in this
+ * folder. DNS answers are stale, partial or empty throughout, and addresses are reused. Each process runs the real
+ * `Clustered` and the client of `embed()`, with its `close()`, and each worker thread has an event loop of its own.
+ * Machines boot before their DNS or their interface, restore a directory, have an incomplete `peers` list, or run two
+ * processes. Threads, files and the host election are tested with real processes instead.
+ *
+ * Each file in this folder has one kind of scenario, such as `rollouts.ts` or `slowness.ts`, and checks how soon the
+ * cluster heals or grants again. Every tenth seed begins one level lower, and is upgraded under faults (`upgrades.ts`).
+ * Half of those seeds also roll back. In `restores.ts`, faults strike at the steps of `lockd init --from`. The largest
+ * fleets of `large-fleets.ts` run only with `--fault`.
+ *
+ * The grants and `once` jobs of all instances are checked as one history, across clusters. Conflicts are allowed in two
+ * cases: a cluster still serves after the operator has declared it lost, or a copy of a disk starts while it cannot
+ * reach the original. Such a split must end within 25 s of contact.
+ *
+ * In the worlds `embedded` and `kubernetes`, every process competes for one lock and its `once` jobs. Three processes
+ * at a time also run the workload of the real applications in `src/soak`, at a rate that the seed selects, and deposit
+ * into a fenced account. Each scenario declares the causes of the errors that it expects. The strictest checks apply
+ * only to an *orderly* run, in which the only declared cause is `stop`, and no step is generated.
+ */
 import type { Print, SimulationRequest, SimulationResult } from '../simulation.ts';
 import { type Run, runOnce } from '../world/run.ts';
 import { Violation } from '../world/violation.ts';

@@ -1,3 +1,13 @@
+/**
+ * The world `kubernetes` runs `peers: 'kubernetes:SELECTOR'` with the checks of the world `embedded`. It models a
+ * Deployment on three machines that deletes pods in a ReplicaSet's order, kubelets that report late, and an API with
+ * outages, errors, slow responses and expiring watches. The HTTP client is not simulated: other tests run it against a
+ * real API server.
+ *
+ * The scenarios are in `scenarios.ts`. A cluster must never commit an entry after it was replaced, and a new cluster
+ * must not grant a lock while a client holds one from an earlier cluster. The one exception is the scenario that
+ * force-deletes pods which are cut off from the API.
+ */
 import { runOf } from '../embedded/simulation.ts';
 import type { Print, SimulationRequest, SimulationResult } from '../simulation.ts';
 import { runOnce } from '../world/run.ts';

@@ -18,6 +18,19 @@ interface Promises {
 /**
  * Checks the safety of the log. Raft's own checker identifies a node by its name, but here several data directories
  * have one name, and run at once.
+ *
+ * A life fails these checks in these cases. The last two are those of its clients and procedures.
+ * - One log, one leader in a term, equal replicas: any two data directories disagree, even if they have the same name.
+ * - True quorums: an election or a commit reaches a quorum only by counting a data directory that the leader's log has
+ *   not registered for that member.
+ * - True registrations: the log registers a directory for a name that is no member. A successor campaigns or grants a
+ *   pre-vote for a log that lacks its registration. After a procedure, a member's record of the registered or removed
+ *   directories differs from the log's.
+ * - Removals are final: `member remove` succeeds before a further configuration entry has confirmed a voter's removal.
+ * - Fresh reads: a replaced leader answers a read after a later leader has committed.
+ * - Locks and jobs: a lock has two holders, a fencing token falls, a finished job runs again, or the held lock is lost.
+ * - Procedures finish: a step takes over 60 s after its start or its last remedy. A procedure ends when exactly the
+ *   intended members vote, and all running ones are ready and linked to each other.
  */
 export class Judge implements TruthEvents {
   readonly truth: Truth;

@@ -37,7 +37,17 @@ export interface ProceduresContext {
   readonly onRetired: (machine: Machine) => void;
 }
 
-/** Follows the manual step by step. Each procedure ends when the cluster is healthy again. */
+/**
+ * Follows the manual step by step. Each procedure ends when the cluster is healthy again.
+ *
+ * The operator applies three remedies, and chooses them by the nodes' true state, not by the commands' output. If a
+ * procedure stalls and a remedy lets it continue, the seed does not fail:
+ * - After a stall of 6 s, a stopped member is started if the procedure changes that member, or if the members that it
+ *   does not change cannot form a quorum.
+ * - After such a stall, a retired machine is stopped if it is connected to a member that cannot tell it from its
+ *   successor.
+ * - A retired machine is removed again if it has rejoined in place of its successor.
+ */
 export class Procedures {
   readonly #context: ProceduresContext;
   readonly #site: Site;

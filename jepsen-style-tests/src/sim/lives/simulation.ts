@@ -1,3 +1,21 @@
+/**
+ * The other worlds are so busy that a cluster leaves its first term and its initial snapshot within seconds. A real
+ * cluster can keep both for months. So a seed of the world `lives` is one *life* of a cluster, which starts as in
+ * production: with one to five initial members, a first log index that is taken from the clock, and the default
+ * timeouts. Sometimes an initial member does not start, so the operator needs `--found`. Half of the seeds copy the log
+ * in small messages, two fifths compact it after a few records, and a fifth use `--autopilot`.
+ *
+ * An operator then follows docs/deploy/standalone.md through two to seven procedures, with the real admin operations.
+ * The operator adds, removes, replaces and moves members, under old and new names and addresses. Replaced and removed
+ * machines can boot again with their data. In half of the seeds, a replaced machine may be only cut off or frozen, also
+ * as the leader, and another member may miss the replacement with it. One client holds a lock throughout, and two
+ * compete for a lock and for jobs.
+ *
+ * Besides that, a life has only one to three faults: crashes, network partitions, a frozen leader or an interrupted
+ * command. Each strikes at a step of the bootstrap or of a procedure, such as the installation of a snapshot. If that
+ * step never occurs, the fault strikes after the last procedure. A crashed member may stay down through later
+ * procedures. `--outline` prints the procedures and the faults.
+ */
 import { Chance, type World } from '@lockd/raft/testing';
 import { clientUrlOf, Internet } from 'lockd/service';
 import { SECOND_US } from '../raft/member-faults.ts';

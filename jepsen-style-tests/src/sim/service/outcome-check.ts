@@ -23,6 +23,9 @@ const SENT_LATE: ReadonlySet<string> = new Set(['release', 'extend', 'upgrade', 
 /**
  * Compares one client's `not-applied` errors with the committed log. The wire does not name the call behind a request,
  * so the two are matched by their subject and time. An effect is a violation if every matching call has denied it.
+ *
+ * A false outcome can hide behind a simultaneous, equal call of the same client, or behind an earlier one with the same
+ * key. Schedules do not run in the world `service`.
  */
 export class OutcomeCheck implements MessageObserver {
   deniedCount = 0;

@@ -67,6 +67,9 @@ const PROGRAMS: readonly (readonly [calls: string, Program])[] = [
 /**
  * A client that makes a call while a conflicting one is pending, each time on a new name. It stays at one node and is
  * mostly quiet, because a node that loses its leader makes a busy session attach again, which restores the order.
+ *
+ * It overlaps a downgrade with an upgrade, two extends, or a Redis `DEL` with a `SET`. If both calls succeed, the final
+ * state must be that of the later call.
  */
 export class OverlappingCalls extends LoneClient<OverlapContext> {
   protected override async run(process: SimulatedProcess): Promise<void> {

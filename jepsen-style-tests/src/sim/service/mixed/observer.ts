@@ -1,3 +1,31 @@
+/**
+ * The checks of a generated program, in this file and in those beside it, such as `batch-book.ts` for `each`:
+ * - Conflicting locks never have `held` true at the same time. The two exceptions are a `steal`, and a disconnect with
+ *   `onDisconnect: 'release'`. While `held` is true, `list` shows the lock.
+ * - Fencing tokens increase, semaphores keep their limits, and `minHold` and `lockDelay` last as long as requested.
+ * - A limit that `setLimit` has lowered under load stays low, and a leader that loses its term is a candidate again,
+ *   also if a library has wrapped the loss.
+ * - An unfinished job is never recorded, and a recorded job never runs again. A job whose enclosing lock was lost
+ *   counts as unfinished.
+ * - The balance of a fenced account equals its accepted deposits, whose values pass from a read through nested calls to
+ *   a write. The simulator's clients make such deposits too.
+ * - A drain lets work finish: a job that ends within it is recorded, also in an election, and a held lock can be
+ *   re-entered.
+ * - A drain stops a batch between two items: no enclosing signal aborts during a job that fits the margin.
+ * - `each` loses no item: if it resolves, every item is done, and its counts are right. If it rejects, its tick does
+ *   not succeed. A failed item does not stop the others.
+ * - A recorded item never runs again within its `keep`. Any other item repeats only if it has thrown or lost its lock,
+ *   a signal that was read has aborted, or a fault has begun. The same applies to a `once` inside an item. A repeat has
+ *   the same `idempotencyKey`, and no other item has that key.
+ * - `each` keeps its `concurrency`, takes no item once `close()` has begun, waits for its running items, and closes its
+ *   list.
+ * - The signal of a function that has thrown reads as aborted, and `close()` takes no lock from its holder within half
+ *   of `releaseTimeout`.
+ * - Every wait settles in time, and a short one reports no outage of a healthy cluster. Every error has a cause in the
+ *   program, and that of a request names its lock.
+ * - A client reports to the nodes only locks that it has lost, with their true cause.
+ * - No lock, waiter or session is left at the end.
+ */
 import { type HolderInfo, LockdError, LockLost, type NameInfo } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
 import type { ObservedGrant } from './loss-check.ts';

@@ -6,7 +6,14 @@ export interface SurvivingLog extends Pick<Recovered, 'snapshot' | 'runs'> {
   readonly machine: string;
 }
 
-/** Records what one cluster has committed, to check the choice among its surviving disks. */
+/**
+ * Records what one cluster has committed, to check the choice among its surviving disks.
+ *
+ * In every third seed of `cluster restored`, five nodes lose their quorum, mostly just after a change of the leader,
+ * and two or three disks survive. The operator chooses among them by the last entry that `lockd recover` reads. The
+ * chosen disk must have every committed entry that is on any of them. An entry may be missing only if its commit
+ * happened in a later term than the term of every surviving entry, because no disk shows that commit.
+ */
 export class CommitBook {
   /** By index: the entry's term, and the term of the node that applied it first. */
   readonly #entries = new Map<number, { readonly term: number; readonly knownInTerm: number }>();

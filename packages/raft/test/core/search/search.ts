@@ -1,6 +1,15 @@
 /**
  * A breadth-first search of every schedule of a few Raft cores. A message can be delivered at any time after it was
  * sent, and any number of times, which covers every loss, delay, repetition and order.
+ *
+ * The search checks three properties of figure 3 of the Raft paper: election safety, leader completeness and state
+ * machine safety. It also checks that reads are linearizable, and that each vote and acknowledgement is on the disk
+ * before it is sent or counted. It prints the shortest schedule that fails.
+ *
+ * Each start state has two to five members, of which at most one has a slow disk or applies slowly. It allows up to
+ * four actions: timeouts, crashes, proposals, reads or membership changes. The clock stands still, so a timeout acts as
+ * a leadership transfer, and a read as a heartbeat. The search checks no liveness, and includes neither the driver nor
+ * the storage.
  */
 import type { Message } from '../../../src/core/message.ts';
 import { describeMessage } from '../../../src/testing/transcript.ts';
