@@ -217,10 +217,7 @@ await test('for each exact question, the answer is the first result', async () =
 });
 
 await test('the search omits the pages for contributors', async () => {
-  assert.equal(
-    (await missedOf({ 'recipes for changes': 'internals/', 'design decisions': 'internals/' })).length,
-    2,
-  );
+  assert.equal((await missedOf({ 'recipes for changes': 'internals/', 'design decisions': 'internals/' })).length, 2);
 });
 
 await test('for all but three of the other questions, the answer is among the first three results', async (t) => {
