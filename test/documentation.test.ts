@@ -62,12 +62,10 @@ describe('CLI flags in the manual', () => {
 
   // These pages describe the flags of the repository's tools instead of the CLI.
   const ofTools = /^docs\/internals\/(?:fault-injection|recipes|releasing|tests)\.md$/;
-  test.each([...pages.keys()].filter((page) => page.startsWith('docs/') && !ofTools.test(page)))(
-    '%s mentions only CLI flags that exist',
-    (page) => {
-      expect(flagsOn(page).filter((flag) => !flags.includes(flag))).toEqual([]);
-    },
-  );
+  const ofProduct = [...pages.keys()].filter((page) => page.startsWith('docs/') && !ofTools.test(page));
+  test.each([...ofProduct, 'packages/client/PROTOCOL.md'])('%s mentions only CLI flags that exist', (page) => {
+    expect(flagsOn(page).filter((flag) => !flags.includes(flag))).toEqual([]);
+  });
 });
 
 test('the manual and the files in deploy/ mention only metrics that exist', () => {

@@ -1,13 +1,13 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path/posix';
+import { basename, dirname, join, relative } from 'node:path/posix';
 import { root } from '../lib/root.mjs';
 
 const LINK = /(?<!!)\[(?<text>[^\]]*)\]\((?!\w+:|#)(?<path>[^)\s#]+)(?<heading>#[^)\s]*)?\)/g;
 const IMAGE = /!\[[^\]]*\]\((?!\w+:)(?<path>[^)\s]+)\)/g;
 
 /**
- * Copies a README and the pages of docs/ that it links into a package, with their images. If a link leads to a page
- * that is not in the package, only its text stays.
+ * Copies a README, and the pages that it links in docs/ or beside it, into a package, with their images. If a link
+ * leads to a page that is not in the package, only its text stays.
  */
 export function writePages(readme, folder) {
   const linked = [...readFileSync(join(root, readme), 'utf8').matchAll(LINK)].map(({ groups }) =>
@@ -15,6 +15,8 @@ export function writePages(readme, folder) {
   );
   const places = new Map([[readme, 'README.md']]);
   for (const page of linked) if (page.startsWith('docs/') && existsSync(join(root, page))) places.set(page, page);
+  for (const page of linked)
+    if (page.endsWith('.md') && dirname(page) === dirname(readme)) places.set(page, basename(page));
   for (const [page, place] of places) {
     const text = readFileSync(join(root, page), 'utf8').replaceAll(LINK, (_link, text, path, heading = '') => {
       const target = places.get(join(dirname(page), path));

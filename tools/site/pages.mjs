@@ -7,7 +7,8 @@ const INDEX = 'docs/README.md';
 const HOME = 'tools/site/home.md';
 const LINK = /(?<mark>!?)\[(?<text>[^\]]*)\]\((?!\w+:)(?<target>[^)\s#]+)(?<heading>#[^)\s]*)?\)/g;
 /** The search omits these pages for contributors. */
-const INTERNAL = /^(?:docs\/internals\/|packages\/raft\/|bench\/README|ARCHITECTURE|CONTRIBUTING|STYLE)/;
+const INTERNAL =
+  /^(?:docs\/internals\/|packages\/raft\/|packages\/client\/PROTOCOL|bench\/README|ARCHITECTURE|CONTRIBUTING|STYLE)/;
 
 const { GITHUB_SERVER_URL = 'https://github.com', GITHUB_REPOSITORY } = process.env;
 /** The repository's address. Only a build on GitHub knows it. */

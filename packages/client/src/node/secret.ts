@@ -1,4 +1,4 @@
-/** Turns a cluster's shared secret into mTLS certificates. docs/internals/protocol.md defines the derivation. */
+/** Turns a cluster's shared secret into mTLS certificates. PROTOCOL.md defines the derivation. */
 import {
   constants,
   createECDH,

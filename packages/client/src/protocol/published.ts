@@ -1,4 +1,4 @@
-/** The published `@lockd/client/protocol`: the types of the wire messages. See docs/internals/protocol.md. */
+/** The published `@lockd/client/protocol`: the types of the wire messages. See PROTOCOL.md. */
 
 export type { Condition, ConditionCode, CredentialUsage } from './conditions.ts';
 export type { ErrorCode, Outcome } from './error-codes.ts';

@@ -1,6 +1,6 @@
 /**
  * Lease timing. The client counts a lease from when it sent the message that started it, and subtracts a margin, so
- * that its lease always ends before the server's (docs/internals/protocol.md, "Lease timing").
+ * that its lease always ends before the server's (PROTOCOL.md, "Lease timing").
  */
 import type { Instant } from './clock.ts';
 

@@ -9,7 +9,7 @@ import {
 } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
 
-const page = readFileSync(new URL('../../../../docs/internals/protocol.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../PROTOCOL.md', import.meta.url), 'utf8');
 const messages = readFileSync(new URL('../../src/protocol/messages.ts', import.meta.url), 'utf8');
 
 test('every client message type of the wire protocol has a docstring', () => {
@@ -18,8 +18,16 @@ test('every client message type of the wire protocol has a docstring', () => {
   expect(documented).toEqual(Object.keys(REQUEST));
 });
 
-describe('docs/internals/protocol.md', () => {
-  test('docs/internals/protocol.md describes every error code that a node sends, and no other', () => {
+test('every server message type of the wire protocol has a docstring', () => {
+  const [, union = ''] = /export type ServerMessage =\n(.*?);\n/s.exec(messages) ?? [];
+  const members = union.split(/^ {2}\| /m);
+  expect(members.length).toBeGreaterThan(15);
+  // After the split, a member's docstring is at the end of the preceding part.
+  expect(members.slice(0, -1).filter((before) => !before.trimEnd().endsWith('*/'))).toEqual([]);
+});
+
+describe('PROTOCOL.md', () => {
+  test('PROTOCOL.md describes every error code that a node sends, and no other', () => {
     const section = page.slice(page.indexOf('## Error codes'));
     const described = [...section.matchAll(/^\| `(LOCKD_\w+)` \|/gm)].map(([, code]) => code);
     const sdkOnly = [
@@ -33,22 +41,30 @@ describe('docs/internals/protocol.md', () => {
     expect(new Set([...described, ...sdkOnly])).toEqual(new Set(ERROR_CODES));
   });
 
-  test('docs/internals/protocol.md mentions every message type, reason for ending a lock, and acquire option', () => {
+  test('PROTOCOL.md mentions every message of a node, reason for ending a lock, and acquire option', () => {
     const namesIn = (declaration: string, pattern: RegExp): string[] => {
       const [body = ''] = new RegExp(`^export ${declaration}\\b.*?\\n\\n`, 'ms').exec(messages) ?? [];
       return [...body.matchAll(pattern)].map(([, name]) => name as string);
     };
     const messageName = /\| readonly \[\s*'([\w-]+)'/g;
     const expected = [
-      ...[...Object.keys(REQUEST), ...namesIn('type ServerMessage', messageName)].map((name) => `\`["${name}"`),
+      ...namesIn('type ServerMessage', messageName).map((name) => `\`["${name}"`),
       ...namesIn('type EndReason', /'([\w-]+)'/g).map((name) => `\`${name}\``),
       ...Object.keys(ACQUIRE_OPTIONS).map((name) => `\`${name}\``),
     ];
-    expect(expected.length).toBeGreaterThan(60);
+    expect(expected.length).toBeGreaterThan(35);
     expect(expected.filter((text) => !page.includes(text))).toEqual([]);
   });
 
-  test('the client and the server can parse the example messages in docs/internals/protocol.md', () => {
+  test('PROTOCOL.md shows only messages that exist', () => {
+    const shown = [...page.matchAll(/`\["([\w-]+)"/g)].map(([, type = '']) => type);
+    const isDeclared = (type: string): boolean =>
+      type in REQUEST || new RegExp(`\\| readonly \\[\\s*'${type}'`).test(messages);
+    expect(shown.length).toBeGreaterThan(30);
+    expect(shown.filter((type) => !isDeclared(type))).toEqual([]);
+  });
+
+  test('the client and the server can parse the example messages in PROTOCOL.md', () => {
     const lines = [...page.matchAll(/^([→←]) (\[\[.*\]\])/gm)].map(
       (match) =>
         [

@@ -1,6 +1,6 @@
 /**
  * Any user can listen on the port of `'this-machine'`. So on each connection to that port, the host first proves that
- * it knows the auth token, and only then does a guest send it. docs/internals/protocol.md defines the exchange.
+ * it knows the auth token, and only then does a guest send it. packages/client/PROTOCOL.md defines the exchange.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { readlinkSync, statSync } from 'node:fs';

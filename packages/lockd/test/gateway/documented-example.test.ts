@@ -5,9 +5,9 @@ import { TestNodes } from '../support/nodes.ts';
 
 type Message = readonly [name: string, ...fields: unknown[]];
 
-const page = readFileSync(new URL('../../../../docs/internals/protocol.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../../client/PROTOCOL.md', import.meta.url), 'utf8');
 /**
- * The frames of the example in docs/internals/protocol.md, without the `welcome` message, which the page abbreviates.
+ * The frames of the example in packages/client/PROTOCOL.md, without the `welcome` message, which the page abbreviates.
  */
 const frames = [...page.matchAll(/^([→←]) (\[\[.*\]\])/gm)].map(([, arrow, frame = '']) => ({
   isClient: arrow === '→',
@@ -20,7 +20,7 @@ beforeAll(async () => {
 });
 afterAll(() => nodes.stop(), 30_000);
 
-test('a node answers the example conversation in docs/internals/protocol.md as documented', async () => {
+test('a node answers the example conversation in packages/client/PROTOCOL.md as documented', async () => {
   const url = (await nodes.leader()).clientUrl;
   const other = await RawClient.connect(url);
   const others = await other.open('somebody else');

@@ -298,7 +298,7 @@ describe('clock rates', () => {
     expect(leader.renew(session, 1)).toEqual([1]);
     for (let trueMs = 1; ; trueMs++) {
       leader.nowMs = start + Math.floor(trueMs * leaderRate);
-      // Clients of all versions use this formula: see docs/internals/protocol.md.
+      // Clients of all versions use this formula: see packages/client/PROTOCOL.md.
       if (leader.due().length > 0) return { lostAt: (TTL_MS * 0.98 - 100) / clientRate, endedAt: trueMs };
     }
   }
