@@ -282,3 +282,15 @@ test.each(['1s', '1m'] as const)(
     expect(await losses()).toEqual({ listed: [], counted: {} });
   },
 );
+
+test('a signal that is first read after the function has thrown names an earlier loss', async () => {
+  const { cluster, connect } = await setUp();
+  let held: HeldLock | undefined;
+  const call = (await connect()).withLock('a', { maxHold: '1s' }, async (lock) => {
+    held = lock;
+    await cluster.sleep('2s');
+    throw new Error('failed');
+  });
+  await expect(cluster.advanceUntil(call)).rejects.toThrow('failed');
+  expect(held?.signal.reason).toMatchObject({ code: 'LOCKD_LOST', reason: 'max-hold' });
+});
