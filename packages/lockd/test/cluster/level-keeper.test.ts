@@ -28,15 +28,17 @@ function leaderOf({ level, isUsed = true, voters = ['n1', 'n2'], others = {} }: 
   const { table } = fixture;
   const configuration = { voters, outgoing: [], learners: [], learnersNext: [] };
   const proposed: number[] = [];
+  const raft = { term: 1 };
   const driver = {
-    status: () => ({ role: 'leader', isReady: true, configuration }) as unknown as RaftStatus,
+    status: () => ({ role: 'leader', isReady: true, term: raft.term, configuration }) as unknown as RaftStatus,
     propose: (entry: Uint8Array) => {
       proposed.push(entry[1] as number);
       expect(entry).toEqual(formatEntry(entry[1] as number));
       return { type: 'accepted' } as ProposeResult;
     },
     isConfigurationConfirmed: () => voters.includes('n1'),
-    formatInUse: () => Math.max(level, ...proposed),
+    // The storage is busy with an earlier write, and so knows of no proposal.
+    formatInUse: () => level,
   };
   const peers = { version: others && { ...own, sinceMs: own.sinceMs + (others.laterMs ?? 0), ...others } };
   const levels = new LevelKeeper({
@@ -49,13 +51,28 @@ function leaderOf({ level, isUsed = true, voters = ['n1', 'n2'], others = {} }: 
     levels.tick();
     return [...proposed];
   };
-  return { own, peers, table, levels, after, command: new FinishUpgrade({ driver, levels } as unknown as Cluster) };
+  return {
+    own,
+    raft,
+    peers,
+    table,
+    levels,
+    after,
+    command: new FinishUpgrade({ driver, levels } as unknown as Cluster),
+  };
 }
 
 test.each([1, 2])('a used cluster of level %i rises to the base level at once, even without a member', (level) => {
   const { levels, after } = leaderOf({ level, others: null });
   expect(levels.isBelowBase).toBe(true);
   expect([after(0), levels.isBelowBase]).toEqual([[BASE_LEVEL], false]);
+});
+
+test('a leader proposes a level once in each term', () => {
+  const { raft, after } = leaderOf({ level: 1 });
+  expect([after(0), after(0)]).toEqual([[BASE_LEVEL], [BASE_LEVEL]]);
+  raft.term++;
+  expect(after(1000)).toEqual([BASE_LEVEL, BASE_LEVEL]);
 });
 
 describe('a new cluster', () => {

@@ -72,7 +72,7 @@ test('a member’s status reports why it refuses a peer that never connected, su
   const health = new Health({
     vitals: { status: () => ({}) },
     ...quiet(),
-    ...{ driver, table: { counters: () => ({}) }, configuration: {}, software: {} },
+    ...{ driver, table: { level: 4, counters: () => ({}) }, configuration: {}, software: {} },
     transport: { dialingWrongAddress: () => [], copies: () => [], refusals: () => refusals, isConnected: () => false },
     addresses: { clientAddressOf: (name: string) => clients.get(name) },
   } as unknown as ConstructorParameters<typeof Health>[0]);
@@ -104,7 +104,32 @@ test.each([
         ...{ isDiskStalled, pendingWriteMs: 3000, status: () => ({ leader: 'n1', configuration }) },
       },
       transport: { dialingWrongAddress: () => [], copies: () => [], refusals: () => [] },
-      ...{ ...quiet(full), configuration: { name: 'n1', dataDir: '/data' }, kind: 'single' },
+      ...{ ...quiet(full), table: { level: 4 }, configuration: { name: 'n1', dataDir: '/data' }, kind: 'single' },
+    } as unknown as ConstructorParameters<typeof Health>[0]);
+    expect(health.conditions()[0]?.message ?? 'none').toMatch(expected);
+  },
+);
+
+test.each([
+  [1, 'earlier', /^the leader n1 runs lockd earlier at cluster level 1, .* lockd transfer-leader n2$/],
+  [1, 'own', /^none$/],
+  [3, 'earlier', /^none$/],
+])(
+  'at level %i, a follower of a leader of its %s version reports whether it can serve',
+  (level, software, expected) => {
+    const health = new Health({
+      driver: {
+        condition: () => 'serving',
+        conditionReason: () => undefined,
+        status: () => ({ leader: 'n1', configuration }),
+      },
+      transport: {
+        dialingWrongAddress: () => [],
+        copies: () => [],
+        refusals: () => [],
+        versionOf: () => ({ software }),
+      },
+      ...{ ...quiet(), table: { level }, configuration: { name: 'n2' }, software: { software: 'own' } },
     } as unknown as ConstructorParameters<typeof Health>[0]);
     expect(health.conditions()[0]?.message ?? 'none').toMatch(expected);
   },

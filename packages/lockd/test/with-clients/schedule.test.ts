@@ -393,5 +393,3 @@ describe('the handle of a schedule', () => {
     expect([starts.length, errors]).toEqual([2, []]);
   });
 });
-
-describe('the arguments of schedule()', () => {});
