@@ -30,7 +30,6 @@ test('a client of the last release under access control can lock its permitted p
   const endpoints = [node.clientUrl];
   await using billing = await connect({ endpoints, credentials: 'billing', onReleaseError: () => {} });
   await using root = await connect({ endpoints, credentials: 'root' });
-  await expect.poll(async () => (await node.status()).level).toBe(3);
   await root.acquire('mail/1');
   const { signal, session } = await billing.acquire('billing/1');
 

@@ -36,7 +36,14 @@ test.for(['leader', 'newcomer'])(
         await load.stop();
         expect(load.ledger.violations).toEqual([]);
       },
-      { bin: role === 'leader' ? earlier.bin : LOCKD_BIN },
+      {
+        bin: role === 'leader' ? earlier.bin : LOCKD_BIN,
+        prepare: (cluster) => {
+          // A new cluster of this release would start at a level that the last release cannot join.
+          for (const { spec } of cluster.nodes.values())
+            Object.assign(spec, { environment: { LOCKD_CLUSTER_LEVEL: String(LEVEL) } });
+        },
+      },
     );
   },
 );

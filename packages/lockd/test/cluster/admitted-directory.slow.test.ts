@@ -7,6 +7,7 @@ import { connect } from '@lockd/client';
 import { levelStorage } from '@lockd/raft/node';
 import { freePorts, LOCKD_BIN, LockdProcess, Release, WAIT_MS } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { logDirectory } from '../../src/storage/data-directory.ts';
 import { realClock } from '../../src/support/clock.ts';
 
@@ -16,7 +17,7 @@ import { realClock } from '../../src/support/clock.ts';
 const FIXTURE = fileURLToPath(new URL('fixtures/admitted.tar.gz', import.meta.url));
 
 async function storedHardState(dataDir: string) {
-  const storage = levelStorage(logDirectory(dataDir), realClock);
+  const storage = levelStorage(logDirectory(dataDir), realClock, { latestFormat: LATEST_LEVEL });
   const recovered = await storage.recover();
   await storage.close();
   if ('damage' in recovered) throw new Error(recovered.damage.reason);
@@ -27,7 +28,7 @@ async function expectToServe(bin: string, dataDir: string): Promise<void> {
   const [client, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
   const addresses = ['--listen-client', client, '--listen-peer', peer, '--initial-cluster', `n1=${peer}`];
   const args = ['start', '--name', 'n1', '--data-dir', dataDir, ...addresses];
-  const node = new LockdProcess(args, { LOCKD_CLUSTER_LEVEL: '1' }, { bin });
+  const node = new LockdProcess(args, { LOCKD_CLUSTER_LEVEL: '3' }, { bin });
   try {
     const locks = await connect({ endpoints: [`ws://${client}`], connectTimeout: WAIT_MS });
     expect(await locks.once('job', { key: 'first' }, () => {})).toMatchObject({ ran: false });

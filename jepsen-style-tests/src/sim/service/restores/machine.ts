@@ -5,6 +5,7 @@ import {
   addressesOf,
   firstIndexAt,
   type Internet,
+  LATEST_LEVEL,
   type NodeService,
   openNode,
   type Party,
@@ -147,6 +148,7 @@ export class Machine {
     const { world, internet, profile, wallMs, truth, commits } = this.#context;
     const party: Party = { host: this.id, process, usesPromises: false };
     const storage = new LogStore(diskOf(process, this.#disk.mount(), world), process.clock, {
+      latestFormat: LATEST_LEVEL,
       newInstanceId: () => `${this.id}-${this.#chance.below(1_000_000_000)}`,
       maxBlockBytes: profile.maxBlockBytes,
     });

@@ -12,6 +12,7 @@ import {
   type FrameSocket,
   firstIndex,
   type Internet,
+  LATEST_LEVEL,
   livingPeers,
   type NewCluster,
   pauseAfter,
@@ -124,7 +125,10 @@ export class Operator {
       const source = await this.readMachine(machine);
       if (source === undefined) continue;
       const disk = diskOf(this.#process, machine.disk.mount(), this.#world);
-      const storage = new LogStore(disk, this.#process.clock, { newInstanceId: () => `reader-of-${machine.id}` });
+      const storage = new LogStore(disk, this.#process.clock, {
+        latestFormat: LATEST_LEVEL,
+        newInstanceId: () => `reader-of-${machine.id}`,
+      });
       const log = await this.#done(storage.recover());
       if (log === undefined || 'damage' in log) throw new Violation('recovery', `${machine.id} is readable only once`);
       this.#log('verifies', `${machine.id}: last entry: term ${source.term}, index ${source.index}`, source.term);
@@ -243,7 +247,10 @@ export class Operator {
 
   async #begin(machine: Machine, cluster: NewCluster): Promise<void> {
     const disk = diskOf(this.#process, machine.replaceDisk().mount(), this.#world);
-    const storage = new LogStore(disk, this.#process.clock, { newInstanceId: () => `founder-of-${cluster.index}` });
+    const storage = new LogStore(disk, this.#process.clock, {
+      latestFormat: LATEST_LEVEL,
+      newInstanceId: () => `founder-of-${cluster.index}`,
+    });
     await this.#done(beginCluster(storage, cluster));
   }
 
