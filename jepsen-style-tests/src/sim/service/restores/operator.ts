@@ -269,7 +269,10 @@ export class Operator {
   }
 
   #lastIndex(): number | undefined {
-    return this.#machines.find(({ isLeader }) => isLeader)?.running?.service.driver.status().lastIndex;
+    const statuses = this.#machines.flatMap(({ running }) => running?.service.driver.status() ?? []);
+    // A paused leader does not know of its successor, but cannot respond either.
+    const term = Math.max(...statuses.map((status) => status.term));
+    return statuses.find((status) => status.term === term && status.role === 'leader' && status.isReady)?.lastIndex;
   }
 
   async #download(node: string, { process, storage, service }: RunningNode, atLeast: number): Promise<boolean> {
