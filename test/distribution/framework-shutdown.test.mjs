@@ -313,8 +313,10 @@ async function expectMicroserviceToStopFirst(app) {
 
 describe.each(firstUnlessFull([12, 11, 10]))('NestJS %i', (major) => {
   const parts = NEST_PARTS.split(' ').map((name) => `@nestjs/${name}@${major}`);
+  // These two packages work only at the same minor version, which their peer ranges do not say.
+  const graphql = major === 12 ? '14.2' : major + 2;
   const apollo = [
-    ...['graphql@16', `@nestjs/graphql@${major + 2}`, `@nestjs/apollo@${major + 2}`],
+    ...['graphql@16', `@nestjs/graphql@${graphql}`, `@nestjs/apollo@${graphql}`],
     ...(major === 10
       ? ['@apollo/server@4', '@as-integrations/fastify@2']
       : ['@apollo/server@5', '@as-integrations/fastify@3', '@as-integrations/express5@1']),
