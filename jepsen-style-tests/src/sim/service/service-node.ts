@@ -55,6 +55,8 @@ const COMPARE_EVERY_MS = 2000;
 
 /** A member that runs a whole lockd node. */
 export class ServiceNode extends Member {
+  /** The peers that the running process has refused, because it has seen a later start of their directory. */
+  readonly supersededPeers: Set<string> = new Set();
   readonly #founders: readonly NodeId[];
   readonly #clockChance: Chance;
   readonly #nodeChance: Chance;
@@ -109,6 +111,7 @@ export class ServiceNode extends Member {
   }
 
   protected override starting(): void {
+    this.supersededPeers.clear();
     this.#level = this.#context.versions.levelAtStart(this.id);
     this.#context.internet.lit(this.id);
   }
@@ -238,7 +241,8 @@ export class ServiceNode extends Member {
   /** Records an error that the node logs, such as the reason why it does not take part. */
   #onErrorLogged(process: SimulatedProcess, text: string, fields: LogFields = {}): void {
     if (this.process !== process) return;
-    const { condition, reason } = fields;
+    const { condition, reason, code, peer } = fields;
+    if (text === 'refused a peer' && code === 'superseded') this.supersededPeers.add(String(peer));
     if (typeof condition !== 'string') this.#onLogged(process, text);
     else this.guarded(() => this.conditioned(condition as NodeCondition, String(reason ?? '')));
   }

@@ -317,13 +317,15 @@ class ServiceSimulation implements Run {
 
   /**
    * A member that was removed before its data directory was registered is refused as unknown, not as removed. It must
-   * report that refusal, but no leader will commit its entries or its detaches.
+   * report that refusal, but no leader will commit its entries or its detaches. The same holds for a learner that has
+   * met a copy of the only voter, and so refuses the original.
    */
-  #isShutOut({ id, driver }: ServiceNode): boolean {
+  #isShutOut({ id, driver, supersededPeers }: ServiceNode): boolean {
     const { configuration } = this.#checker;
-    return (
-      configuration !== undefined && !membersOf(configuration).includes(id) && driver?.conditionReason() !== undefined
-    );
+    if (configuration === undefined) return false;
+    if (!membersOf(configuration).includes(id)) return driver?.conditionReason() !== undefined;
+    const { voters } = configuration;
+    return voters.length === 1 && driver?.status().leader === undefined && supersededPeers.has(voters[0] as string);
   }
 
   /** Checks the history of all clients with the same checkers as the tests with real processes. */
