@@ -1,4 +1,4 @@
-/** Tells the keyed locks that are meant to expire from those that their holder has lost. */
+/** Distinguishes the keyed locks that are meant to expire from those that their holder has lost. */
 import type { EndReason } from '@lockd/client/protocol';
 import { adapterLockOf, KeyedLock } from '../lock-table/state/keyed-lock.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';

@@ -27,9 +27,9 @@ export function endingText({ cause, isKeyExpiry, isCrash, isOtherNameStolen }: P
   return Object.hasOwn(CAUSES, cause) ? CAUSES[cause] : printable(cause);
 }
 
-/** Says which losses the history lacks at the given cluster level, if any. */
+/** Returns a note on the losses that the history lacks at this cluster level, or undefined if it lacks none. */
 export function missingLossesText(level: number | undefined): string | undefined {
   return level === undefined || level >= 4
     ? undefined
-    : 'Until lockd finish-upgrade has run, a lock that its own client gave up as lost, as at maxHold, counts as released.';
+    : 'Until lockd finish-upgrade has run, a loss that the client has reported, such as an expired maxHold, is recorded as a release.';
 }
