@@ -1,9 +1,12 @@
 import { Deferred } from '../../errors/deferred.ts';
 
-/** A place in a `GroupQueue`. A Set would keep the cancelled places for as long as an iterator stands before them. */
-export class Turn extends Deferred<void> {
-  earlier: Turn | undefined;
-  later: Turn | undefined;
+/**
+ * A place in a `GroupQueue`, which resolves when its call may ask. A Set would keep the cancelled places for as long as
+ * an iterator stands before them.
+ */
+export class Place extends Deferred<void> {
+  earlier: Place | undefined;
+  later: Place | undefined;
   isWaiting = true;
 }
 
@@ -12,10 +15,10 @@ export class Turn extends Deferred<void> {
  * short, and groups take turns there.
  */
 export class GroupQueue {
-  /** The number of calls that wait for their turn to ask. */
+  /** The number of calls that may not ask yet. */
   backlog = 0;
-  #first: Turn | undefined;
-  #last: Turn | undefined;
+  #first: Place | undefined;
+  #last: Place | undefined;
   #askingCount = 0;
   #maxAsking = 1;
 
@@ -23,26 +26,26 @@ export class GroupQueue {
     return this.#askingCount === 0;
   }
 
-  /** Returns undefined if the call may ask at once. A call must `leave` once its turn has come. */
-  enter(mayOvertake: boolean): Turn | undefined {
+  /** Returns undefined if the call may ask at once. A call must `leave` once it has been allowed to ask. */
+  enter(mayOvertake: boolean): Place | undefined {
     if (mayOvertake || this.#askingCount < this.#maxAsking) {
       this.#askingCount += 1;
       return undefined;
     }
-    const turn = new Turn();
-    turn.earlier = this.#last;
-    if (this.#last === undefined) this.#first = turn;
-    else this.#last.later = turn;
-    this.#last = turn;
+    const place = new Place();
+    place.earlier = this.#last;
+    if (this.#last === undefined) this.#first = place;
+    else this.#last.later = place;
+    this.#last = place;
     this.backlog += 1;
-    return turn;
+    return place;
   }
 
-  /** Rejects a turn that has not come yet. */
-  cancel(turn: Turn, reason: unknown): void {
-    if (!turn.isWaiting) return;
-    this.#remove(turn);
-    turn.fail(reason);
+  /** Rejects the call of this place, if it is still waiting. */
+  cancel(place: Place, reason: unknown): void {
+    if (!place.isWaiting) return;
+    this.#remove(place);
+    place.fail(reason);
   }
 
   /** While permits are free, up to `mostAsking` calls ask at once, so that the time of a commit does not limit them. */
@@ -50,21 +53,21 @@ export class GroupQueue {
     this.#maxAsking = wasQueued ? Math.ceil(this.#maxAsking / 2) : Math.min(this.#maxAsking + 1, mostAsking);
     this.#askingCount -= 1;
     while (this.#askingCount < this.#maxAsking && this.#first !== undefined) {
-      const turn = this.#first;
-      this.#remove(turn);
+      const place = this.#first;
+      this.#remove(place);
       this.#askingCount += 1;
-      turn.resolve();
+      place.resolve();
     }
   }
 
-  #remove(turn: Turn): void {
-    const { earlier, later } = turn;
+  #remove(place: Place): void {
+    const { earlier, later } = place;
     if (earlier === undefined) this.#first = later;
     else earlier.later = later;
     if (later === undefined) this.#last = earlier;
     else later.earlier = earlier;
-    turn.earlier = turn.later = undefined;
-    turn.isWaiting = false;
+    place.earlier = place.later = undefined;
+    place.isWaiting = false;
     this.backlog -= 1;
   }
 }
