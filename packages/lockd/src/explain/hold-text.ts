@@ -22,7 +22,7 @@ const CAUSES: Readonly<Record<HoldCause, string>> = {
 /** Describes how a hold ended, like `released` or `lost: maxHold expired`. */
 export function endingText({ cause, isKeyExpiry, isCrash, isOtherNameStolen }: PastHold): string {
   if (isOtherNameStolen === true) return 'lost: another lock of the same request was taken by force';
-  if (isKeyExpiry === true) return 'expired without a heartbeat';
+  if (isKeyExpiry === true) return 'expired without a renewal';
   if (isCrash === true) return 'lost: the process crashed';
   return Object.hasOwn(CAUSES, cause) ? CAUSES[cause] : printable(cause);
 }

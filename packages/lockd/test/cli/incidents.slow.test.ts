@@ -123,8 +123,8 @@ test('lockd history --lost lists a lost lock that many expired cooldown keys hav
   await expect.poll(() => leader.status()).toMatchObject({ lostCount: lostCount + 31, keyExpiryCount: 30 });
   const [, lost] = await lockd('history', '--prefix', 'mail/', '--lost');
   expect(lost.match(/mail\/\w+/g)).toEqual(['mail/batch']);
-  expect(lost).toContain('Not shown: 30 keyed locks that expired without a heartbeat');
-  expect((await lockd('history', 'mail/7'))[1]).toContain('\n    expired without a heartbeat\n');
+  expect(lost).toContain('Not shown: 30 keyed locks that expired without a renewal');
+  expect((await lockd('history', 'mail/7'))[1]).toContain('\n    expired without a renewal\n');
   const metrics = await (await fetch(`${leader.clientUrl.replace('ws:', 'http:')}/metrics`)).text();
   expect(metrics).toContain('\nlockd_redis_key_expiries_total 30\n');
   expect(metrics).toContain('\nlockd_holds_ended_total{cause="lease-expired"} 30\n');
