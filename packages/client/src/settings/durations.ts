@@ -20,13 +20,13 @@ export type Duration =
   number | `${number}${'' | ' '}${Unit}` | `${number}${'d' | 'h' | 'm'}${'' | ' '}${number}${'h' | 'm' | 's'}`;
 
 const UNITS: readonly (readonly [names: RegExp, ms: number])[] = [
-  [/^(ms|msecs?|millis|milliseconds?)$/, 1],
-  [/^(s|secs?|seconds?)$/, 1000],
-  [/^(m|mins?|minutes?)$/, 60_000],
-  [/^(h|hrs?|hours?)$/, 3_600_000],
-  [/^(d|days?)$/, 86_400_000],
+  [/^(ms|msecs?|millis|milliseconds?)$/i, 1],
+  [/^(s|secs?|seconds?)$/i, 1000],
+  [/^(m|mins?|minutes?)$/i, 60_000],
+  [/^(h|hrs?|hours?)$/i, 3_600_000],
+  [/^(d|days?)$/i, 86_400_000],
 ];
-const PART = /(\d+\.?\d*|\.\d+)\s*([a-z]*)/gi;
+const PART = /\s*(\d+\.?\d*|\.\d+)\s*([a-z]*)\s*/iy;
 /** systemd and Day.js read `1M` as a month. In `1H30M` and `1M30S`, it can only mean minutes. */
 const MONTHS = /^\s*(\d+\.?\d*|\.\d+)\s*M(?![a-zA-Z]|\s*[\d.]+\s*[sS])/;
 /** Longest text that can be a duration, in characters. */
@@ -39,15 +39,16 @@ const MAX_LENGTH = 100;
 export function durationMs(value: unknown, plainMs?: number): number | undefined {
   if (typeof value === 'number') return Number.isFinite(value) && value >= 0 ? Math.ceil(value) : undefined;
   if (typeof value !== 'string' || value.length > MAX_LENGTH || MONTHS.test(value)) return undefined;
-  const parts = [...value.matchAll(PART)];
-  if (parts.length === 0 || value.replace(PART, '').trim() !== '') return undefined;
   let sum = 0;
-  for (const [, amount, unit = ''] of parts) {
-    const unitMs =
-      unit === '' && parts.length === 1 ? plainMs : UNITS.find(([names]) => names.test(unit.toLowerCase()))?.[1];
+  PART.lastIndex = 0;
+  do {
+    const part = PART.exec(value);
+    if (part === null) return undefined;
+    const [text, amount, unit = ''] = part;
+    const unitMs = unit === '' && text === value ? plainMs : UNITS.find(([names]) => names.test(unit))?.[1];
     if (unitMs === undefined) return undefined;
     sum += Number(amount) * unitMs;
-  }
+  } while (PART.lastIndex < value.length);
   // Digits after the 15th are floating-point error, which must not round up: 1.1 * 3_600_000 is 3960000.0000000005.
   const ms = Number.isInteger(sum) ? sum : Math.ceil(Number(sum.toPrecision(15)));
   return Number.isSafeInteger(ms) ? ms : undefined;
