@@ -1,24 +1,24 @@
 import { expect, test } from 'vitest';
-import { GroupQueue, type Turn } from '../../src/api/limiter/group-queue.ts';
+import { GroupQueue, type Place } from '../../src/api/limiter/group-queue.ts';
 
-test('cancelled turns leave the queue at once, wherever they are, and the others keep their order', async () => {
+test('cancelled places leave the queue at once, wherever they are, and the others keep their order', async () => {
   const queue = new GroupQueue();
   expect(queue.enter(false)).toBeUndefined();
-  const turns = Array.from({ length: 6 }, () => queue.enter(false) as Turn);
+  const places = Array.from({ length: 6 }, () => queue.enter(false) as Place);
   const served: number[] = [];
-  for (const [at, turn] of turns.entries())
-    turn.promise.then(
+  for (const [at, place] of places.entries())
+    place.promise.then(
       () => served.push(at),
       () => {},
     );
-  for (const at of [0, 2, 2, 5]) queue.cancel(turns[at]!, new Error('cancelled'));
-  expect([queue.backlog, turns[1]?.earlier, turns[1]?.later, turns[4]?.later]).toEqual([
+  for (const at of [0, 2, 2, 5]) queue.cancel(places[at]!, new Error('cancelled'));
+  expect([queue.backlog, places[1]?.earlier, places[1]?.later, places[4]?.later]).toEqual([
     3,
     undefined,
-    turns[3],
+    places[3],
     undefined,
   ]);
   for (let left = 0; left < 4; left++) queue.leave(true, 1);
-  await Promise.allSettled(turns.map(({ promise }) => promise));
+  await Promise.allSettled(places.map(({ promise }) => promise));
   expect([served, queue.backlog, queue.isIdle]).toEqual([[1, 3, 4], 0, true]);
 });

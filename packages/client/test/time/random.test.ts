@@ -10,7 +10,7 @@ test("a session's nonce is 128 bits from the platform's cryptographic generator 
 
 test('a burst of secrets shares calls of the generator, but no bits, and keeps none for later', async () => {
   let count = 0;
-  const getRandomValues = vi.fn((words: Uint32Array) => words.set(words.map(() => count++)));
+  const getRandomValues = vi.fn<(words: Uint32Array) => void>((words) => words.set(words.map(() => count++)));
   vi.stubGlobal('crypto', { getRandomValues });
   const words = Array.from({ length: 100 }, () => realRandom.secret().match(/.{8}/g)).flat();
   expect(new Set(words).size).toBe(400);
