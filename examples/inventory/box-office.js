@@ -17,14 +17,15 @@ async function hold({ seats }, store) {
   const held = await locks.keyed.acquireAll(names, { lease: '10m', wait: 0 });
   if ((await store.paymentsFor(held)).length === 0) return held;
   await locks.keyed.release(held.names, held.key);
-  throw Object.assign(new Error('a seat is sold'), { code: 'SOLD' });
+  throw Object.assign(new Error('a seat is reserved or sold'), { code: 'SOLD' });
 }
 
 function checkout(held, store) {
   return locks.keyed.withLock(held, async (lock) => {
     const payment = lock.idempotencyKey;
-    // A checkout that crashed after the sale is repeated with the same key.
-    if ((await store.paymentsFor(lock)).includes(payment)) return { payment };
+    // After a crash, each step can be repeated with the same key. If the customer does not come back, the seats stay
+    // reserved, because the card may have been charged. A real server has a job that settles such payments.
+    await store.reserveSeats(lock, payment);
     await bank.run({ signal: lock.signal }, () => store.charge(payment));
     await store.sellSeats(lock, payment);
     return { payment };

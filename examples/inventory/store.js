@@ -45,7 +45,9 @@ class Store {
     await this.#query('CREATE TABLE IF NOT EXISTS items (item TEXT PRIMARY KEY, stock INTEGER NOT NULL)');
     await this.#query('CREATE TABLE IF NOT EXISTS sales (number INTEGER, buyer TEXT NOT NULL, token BIGINT NOT NULL)');
     await this.#query('CREATE TABLE IF NOT EXISTS charges (number TEXT PRIMARY KEY, requests INTEGER NOT NULL)');
-    await this.#query('CREATE TABLE IF NOT EXISTS seats (seat TEXT NOT NULL, payment TEXT NOT NULL)');
+    await this.#query(
+      'CREATE TABLE IF NOT EXISTS seats (seat TEXT PRIMARY KEY, payment TEXT NOT NULL, state TEXT NOT NULL)',
+    );
     // Also delete the stored fencing tokens, because each run of the example has a new cluster with its own tokens.
     for (const table of ['items', 'sales', 'charges', 'seats', 'lockd_fences'])
       await this.#query(`DELETE FROM ${table}`);
@@ -72,7 +74,7 @@ class Store {
     });
   }
 
-  /** Returns the payment for each of the lock's seats that is sold. */
+  /** Returns the payment for each of the lock's seats that is reserved or sold. */
   paymentsFor(lock) {
     return this.#transaction(lock, async () => {
       const rows = await this.#query('SELECT seat, payment FROM seats');
@@ -80,10 +82,17 @@ class Store {
     });
   }
 
-  sellSeats(lock, payment) {
+  /** Fails on the primary key if another payment has one of the seats. */
+  reserveSeats(lock, payment) {
     return this.#transaction(lock, async () => {
-      for (const seat of lock.names) await this.#query('INSERT INTO seats VALUES ($1, $2)', [seat, payment]);
+      if ((await this.#query('SELECT seat FROM seats WHERE payment = $1', [payment])).length > 0) return;
+      for (const seat of lock.names)
+        await this.#query("INSERT INTO seats VALUES ($1, $2, 'reserved')", [seat, payment]);
     });
+  }
+
+  sellSeats(lock, payment) {
+    return this.#transaction(lock, () => this.#query("UPDATE seats SET state = 'sold' WHERE payment = $1", [payment]));
   }
 
   /** Returns the buyer and fencing token of each sale, in order. */
