@@ -23,7 +23,7 @@ export function explainLimiter(info: NameInfo | undefined, starts: NameInfo | un
   if (starts !== undefined && starts.waiterCount > 0)
     return [
       what,
-      `Its callers wait for the rate, whose recent starts are the permits of ${printable(starts.name, 'name')}. Up to ${starts.waiterCount} of the holders below have not started yet.`,
+      `Its callers wait for the rate: up to ${starts.waiterCount} of the holders below have not started yet. The semaphore ${printable(starts.name, 'name')} has a permit for each recent start.`,
     ];
   if (rate !== undefined && starts === undefined) return [what, 'The state of its rate cannot be read.'];
   return [what, info.waiterCount > 0 ? 'Its callers wait for the concurrency.' : 'No caller waits.'];

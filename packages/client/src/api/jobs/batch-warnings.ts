@@ -207,6 +207,6 @@ export class BatchWarnings {
 function cureOf(error: unknown): string {
   if (lossAmongCauses(error) !== undefined) return 'Make it safe to repeat';
   return isOfClose(error)
-    ? 'close() accepts its calls only from the same client and async context, so use one client, and promises instead of callbacks'
+    ? 'If it was still waiting, as for a limiter, lower `concurrency` or raise `drain`. Otherwise use one client, and promises instead of callbacks, because close() accepts calls only from the same client and async context'
     : 'If you have closed its database or queue, close that after lockd';
 }
