@@ -413,13 +413,16 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
   }, async () => {
     const release = new Release();
     onTestFinished(() => release.remove());
-    const first = await start();
+    const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
+    // The last release could not join a cluster that this build has founded.
+    const first = await start(released);
     await first.call('init');
+    await expectGrant(first);
     await kill(first);
     const dataDir = join(directory, 'backup');
     cpSync(first.dataDir, dataDir, { recursive: true });
     const voter = await start({ dataDir: first.dataDir });
-    const learner = await start({ lockd: release.urlOf('lockd/dist/esm/index.js') });
+    const learner = await start(released);
     await expectReady(learner);
     await expectGrant(learner);
     await kill(voter);
