@@ -151,6 +151,8 @@ function describeLeaderless(
         : `stop this instance, and rename ${dataDir} ${HOW_TO_RENAME}. ${HOW_TO_CHOOSE}`;
     return `${noLeader}, to which it belongs. If that cluster runs nowhere else, join cluster ${rivals.join(' or ')} instead: ${remedy}`;
   }
+  if (outage?.cause === 'STORAGE_FORMAT_NEWER')
+    return `${noLeader}, and cannot run its own node: ${outage.reason}. The data is intact. Deploy the later version again`;
   if (outage?.cause === 'restored')
     return `${noLeader}, whose only voter does not start: ${outage.reason}. If this is a copy, stop it and start the original. Otherwise recover from the newer log: add that member to --peers if it is missing, and run: ${initCommand} --replaces ${cluster.id}`;
   const places = choices.map(({ id, addresses }) => `${id} at ${addresses.join(' and ')}`);

@@ -4,6 +4,7 @@ import { Prober } from '../../../../src/embed/discovery/prober.ts';
 import { isVoter } from '../../../../src/embed/discovery/protocol.ts';
 import { HAS_LEFT } from '../../../../src/embed/worker-thread/member/diagnosis.ts';
 import { Member } from '../../../../src/embed/worker-thread/member/member.ts';
+import { LATEST_LEVEL } from '../../../../src/lock-table/commands/levels.ts';
 import { NodeService } from '../../../../src/node/node-service.ts';
 import { hasEnded, including } from '../../helpers.ts';
 import { clientOf } from '../../kubernetes/examples.ts';
@@ -444,6 +445,15 @@ describe('copied data directories', () => {
 });
 
 describe("a member's data", () => {
+  test('of a later format makes the instance advise the later version, and no replacement of its cluster', async () => {
+    const [a] = await fleet.cluster('a');
+    a.kill();
+    const earlier = await fleet.start('a', a.volume, { clusterLevel: LATEST_LEVEL - 1 });
+    await fleet.until(() => earlier.report().state === 'no-quorum', 60_000);
+    expect(earlier.report().reason).toContain('Deploy the later version again');
+    expect(earlier.report().reason).not.toMatch(/damaged|--replaces/);
+  });
+
   test.each([
     ['nothing has changed', {}, ['create', 'remember', 'keep']],
     ['its log has grown', { lastIndex: 1e15 }, ['create']],

@@ -102,7 +102,7 @@ export class Fleet {
     const { clock, dial } = this.#dialerOf(party);
     const changes: string[] = [];
     const errors: string[] = [];
-    const store = this.#mount(volume, party.process, changes);
+    const store = this.#mount(volume, party.process, changes, more.clusterLevel ?? LATEST_LEVEL);
     const environment: ControllerEnvironment = {
       client: clientOf(host),
       store,
@@ -236,10 +236,10 @@ export class Fleet {
     return newDisk(this.time, this.#chance, () => 100, identity);
   }
 
-  #mount(volume: Volume, process: SimulatedProcess, changes: string[]): MemberStore {
+  #mount(volume: Volume, process: SimulatedProcess, changes: string[], latestFormat: number): MemberStore {
     const member = () => volume.member ?? expect.unreachable('no member');
     const mounted = (disk = member().disk) => diskOf(process, disk.mount(), this.time);
-    const options = { newInstanceId: () => `directory-${++this.#ids}`, latestFormat: LATEST_LEVEL };
+    const options = { newInstanceId: () => `directory-${++this.#ids}`, latestFormat };
     const openLog = (disk?: SimulatedDisk) => new LogStore(mounted(disk), process.clock, options);
     const change = async (name: string, to: Volume): Promise<void> => {
       changes.push(name);
