@@ -1,5 +1,6 @@
 import { Release } from '@lockd/testkit';
 import type * as service from 'lockd/service';
+import { BASE_LEVEL } from 'lockd/service';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { PodSetup } from '../../src/sim/embedded/context.ts';
 import { Fleet } from '../../src/sim/embedded/fleet.ts';
@@ -72,7 +73,10 @@ describe('beside the last release', async () => {
     let started = 0;
     return class extends Fleet {
       override start(setup: Parameters<Fleet['start']>[0] = {}): Pod {
-        return super.start(setup.hasLockd !== false && isOld(++started) ? { ...setup, open } : setup);
+        if (setup.hasLockd === false) return super.start(setup);
+        if (isOld(++started)) return super.start({ ...setup, open });
+        // The last release could not join a cluster that was founded at the latest level.
+        return super.start(started <= 3 ? { ...setup, level: BASE_LEVEL } : setup);
       }
     };
   }
