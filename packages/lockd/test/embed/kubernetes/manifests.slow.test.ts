@@ -138,7 +138,8 @@ describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', 
       const [old, objects] = [templateOf(await objectsIn(released(name))), await objectsIn(current(name))];
       const service = objects.find(({ kind }) => kind === 'Service');
       expect(old.metadata.labels).toMatchObject(service?.spec.selector as Labels);
-      const { LOCKD_PEERS: _, ...kept } = variablesOf(old);
+      // The changelog has the joint restart in which a peer secret replaces the open peer port.
+      const { LOCKD_PEERS: _, LOCKD_INSECURE_PEER_LISTEN: _open, ...kept } = variablesOf(old);
       expect(variablesOf(templateOf(objects))).toMatchObject(kept);
     },
   );
