@@ -120,6 +120,11 @@ export class Machines {
       return fleet.pods.every((pod) => pod.isReadyIn(fleet.clusterId));
     };
     await fleet.until('all instances to be in one cluster', SPLIT_MS, isUnited);
+    if (judge.isForked) {
+      // A client of the losing side detects the lower index only after its instance has become ready.
+      await fleet.pass(3000);
+      await fleet.until('the restart of clients that refuse the cluster', SPLIT_MS, isUnited);
+    }
     if (judge.hasTwinEntries) await this.#runCorruptionCheck(isUnited);
     if (judge.isForked) {
       const leader = fleet.pods.find(({ leads }) => leads)?.controller?.service?.driver.status();

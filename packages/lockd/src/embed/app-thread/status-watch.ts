@@ -110,7 +110,7 @@ export class StatusWatch {
     else
       warn(
         'LOCKD_NOT_READY',
-        'this process cannot get locks: its instance is ready, but no session opens. Check lockd status for refused clients',
+        'this process cannot get locks: its instance is ready, but no session opens. The error of a lock call has the cause. Also check lockd status for refused clients',
         { clock },
       );
   }
