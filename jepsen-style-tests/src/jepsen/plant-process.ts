@@ -1,4 +1,4 @@
-import { register } from 'node:module';
+import { editOnLoad } from '../sim/planted/edit.ts';
 import { PLANTED_IN_NODES } from './planted-bugs.ts';
 
 /**
@@ -6,4 +6,4 @@ import { PLANTED_IN_NODES } from './planted-bugs.ts';
  */
 const bug = PLANTED_IN_NODES.find(({ name }) => name === process.env['JEPSEN_PLANTED']);
 if (bug === undefined) throw new Error('JEPSEN_PLANTED names no bug');
-register(new URL('../sim/planted/loader-worker.js', import.meta.url), { data: { bug } });
+editOnLoad(bug.edits);

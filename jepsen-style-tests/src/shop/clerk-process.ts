@@ -1,7 +1,8 @@
 /** An instance of a shop: it checks carts out as the guides advise, beside a batch that keeps the limiter busy. */
-import { register } from 'node:module';
+
 import { monotonicNs } from '../clock.ts';
 import { Random } from '../random.ts';
+import { editOnLoad } from '../sim/planted/edit.ts';
 import { SHOP_BUGS } from './bugs.ts';
 import { type ClerkSettings, LIMITS, type Order, type ProviderCall, type Receipt } from './messages.ts';
 
@@ -9,7 +10,7 @@ const BATCH_WORKERS = 6;
 const DECLINED = new Error('the card was declined');
 
 const bug = SHOP_BUGS.find(({ name }) => name === process.argv[3]);
-if (bug !== undefined) register(new URL('../sim/planted/loader-worker.js', import.meta.url), { data: { bug } });
+if (bug !== undefined) editOnLoad(bug.edits);
 const { connect, LockdError } = await import('@lockd/client');
 
 const { endpoints, provider, seed } = JSON.parse(process.argv[2] as string) as ClerkSettings;

@@ -1,7 +1,6 @@
 // A preload script (`node --import`). It replaces each `hasWork` condition in a lockd node's main loop with `true`, so
 // that every component runs in every turn.
-import { register } from 'node:module';
-import { isMainThread } from 'node:worker_threads';
+import { registerHooks } from 'node:module';
 
 /** The functions that run a turn. Elsewhere, `hasWork` decides whether a node takes a turn, which changes the trace. */
 const FUNCTIONS = {
@@ -11,11 +10,10 @@ const FUNCTIONS = {
 };
 const HAS_WORK = /[\w.#]+\.hasWork\b(?:\([^()]*\))?/g;
 
-// Node loads this file again in its thread for module hooks.
-if (isMainThread) register(import.meta.url);
+registerHooks({ load });
 
-export async function load(url, context, nextLoad) {
-  const loaded = await nextLoad(url, context);
+function load(url, context, nextLoad) {
+  const loaded = nextLoad(url, context);
   const module = Object.keys(FUNCTIONS).find((path) => url.endsWith(path));
   if (module === undefined) return loaded;
   const source = FUNCTIONS[module].reduce(withoutSkips, Buffer.from(loaded.source).toString());

@@ -19,11 +19,14 @@ export class Machines {
   mayNeedOperator = false;
   /** A copy of a disk that no machine has been started with yet. */
   #image: Volume | undefined;
+  /** Whether the cluster keeps the vote of a third instance, which never returns. */
+  readonly #lacksVoter: boolean;
 
   /** In half of the runs, the instances switch from DNS to a fixed `peers` list of all machines, even stopped ones. */
   constructor(fleet: Fleet) {
     this.fleet = fleet;
     this.all = [...fleet.pods];
+    this.#lacksVoter = fleet.voters.length === 2;
     if (fleet.chance.oneIn(2)) fleet.context.dns.list = () => [...new Set(this.all.map(({ url }) => url))];
   }
 
@@ -66,6 +69,8 @@ export class Machines {
     if (this.#image === undefined) return;
     const pods = [fleet.start({ volume: this.#image })];
     this.#image = undefined;
+    // A peer that has met the copy refuses the original, so a second vote can be lost.
+    this.mayNeedOperator ||= this.#lacksVoter;
     if (fleet.chance.oneIn(3)) {
       if (fleet.chance.oneIn(2)) pods.push(fleet.start(), fleet.start());
       fleet.context.internet.isolate(pods.map(({ host }) => host));

@@ -1,3 +1,5 @@
+import { registerHooks } from 'node:module';
+
 /** A text replacement that injects a bug into a built module. Whitespace in `find` need not match exactly. */
 export interface Edit {
   /** Path of the built module without its extension, starting with the package's folder: `raft/dist/core/election`. */
@@ -26,4 +28,16 @@ export function applyEdits(source: string, edits: readonly Edit[]): string {
     text = text.replace(pattern, () => replace);
   }
   return text;
+}
+
+/** Applies the edits to the modules that this thread loads from now on. */
+export function editOnLoad(edits: readonly Edit[]): void {
+  registerHooks({
+    load(url, context, nextLoad) {
+      const loaded = nextLoad(url, context);
+      const own = edits.filter(({ module }) => url.endsWith(`/${module}.js`));
+      if (own.length === 0) return loaded;
+      return { ...loaded, source: applyEdits(Buffer.from(loaded.source as Uint8Array).toString(), own) };
+    },
+  });
 }

@@ -1,5 +1,5 @@
-import { register } from 'node:module';
 import { bugNamed, PLANTED_BUGS } from './bugs.ts';
+import { editOnLoad } from './edit.ts';
 
 /**
  * Injects the named bug into the modules that this process loads from now on. If there is no such bug, prints the known
@@ -14,6 +14,6 @@ export function plant(name: string): boolean {
     process.exitCode = name === 'list' ? 0 : 2;
     return false;
   }
-  register(new URL('./loader-worker.js', import.meta.url), { data: { bug } });
+  editOnLoad(bug.edits);
   return true;
 }

@@ -8,6 +8,9 @@ import { Violation } from '../world/violation.ts';
 import { CopyWitnesses } from './copy-witnesses.ts';
 import type { NemesisContext, ServiceNode } from './service-node.ts';
 
+/** A copy of an only voter takes its next log index from the wall clock, and refuses to serve in 1970. */
+const WALL_OFFSET_MS = Date.UTC(2026, 9, 1);
+
 /**
  * Copies the data directories of running members, and starts the copies on other hosts with the same names and
  * settings. The copies can reach the members, but no member connects to them. A copy must never participate, whatever
@@ -110,6 +113,7 @@ export class Copies {
           },
         },
       },
+      WALL_OFFSET_MS,
     );
     if (!process.isAlive) return;
     startNode(internet, party, service);

@@ -126,6 +126,6 @@ export const DISKS_BUGS: readonly PlantedBug[] = [
         replace: 'this.#hasCopyCheck = false;',
       },
     ],
-    shownBy: { world: 'service', seed: 15, faults: ['copies of running directories'] },
+    shownBy: { world: 'service', seed: 10, faults: ['copies of running directories'] },
   },
 ];
