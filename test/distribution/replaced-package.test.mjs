@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { bundle } from '../../scripts/package/bundle.mjs';
 import { publicPackages } from '../../scripts/package/contents.mjs';
-import { Release, reservePorts, Subprocess } from '../../tools/testkit/index.js';
+import { Release, reservePorts, Subprocess, until, WAIT_MS } from '../../tools/testkit/index.js';
 import { archive } from './archive.ts';
 
 const THIS = 'this build';
@@ -44,6 +44,8 @@ async function projectWith(first, { onTestFinished }, { peers = 'this-machine', 
   const dataDir = mkdtempSync(join(work, 'data-'));
   const cluster = peers === 'a list' && { peers: `127.0.0.1:${port}`, secret: '6f1c9a0be3d74258'.repeat(4) };
   const options = { peers, port, dataDir, sessionTtl: '2m', ...cluster };
+
+  let isFounded = false;
 
   function install(build) {
     rmSync(join(folder, 'node_modules'), { recursive: true, force: true });
@@ -83,7 +85,8 @@ async function projectWith(first, { onTestFinished }, { peers = 'this-machine', 
   /** Starts a host, and a guest of each format that holds the lock of that name. */
   async function startAll(formats = FORMATS) {
     const host = await start();
-    if (cluster) await host.call('init');
+    if (cluster && !isFounded) await host.call('init');
+    isFounded = true;
     const guests = await Promise.all(formats.map(start));
     for (const guest of guests) await guest.call('hold', guest.format);
     return { host, guests };
@@ -93,8 +96,9 @@ async function projectWith(first, { onTestFinished }, { peers = 'this-machine', 
   return { folder, installed, dataDir, install, load, start, startAll };
 }
 
+/** The global `expect.poll` fails once a concurrent test has ended. */
 const untilReason = (app, pattern) =>
-  expect.poll(async () => (await app.call('status')).reason, { interval: 200 }).toMatch(pattern);
+  until(`the reason ${pattern}`, async () => pattern.test((await app.call('status')).reason), WAIT_MS, 200);
 
 async function expectLocksKept(guests, other) {
   for (const guest of guests) {
@@ -111,7 +115,14 @@ describe.concurrent.for(['this-machine', 'a list'])('with %s as peers', (peers) 
     [THIS, TWIN, 'npm'],
     [THIS, TWIN, 'pnpm'],
   ])('processes keep their locks if %s is replaced by %s, in the layout of %s', async ([from, to, layout], context) => {
-    const project = await projectWith(from, context, { peers, isLinked: layout === 'pnpm' });
+    const project = await projectWith(to === LAST ? LAST : from, context, { peers, isLinked: layout === 'pnpm' });
+    if (to === LAST) {
+      // The last release could not take over a cluster that this build has founded.
+      const { host: founder } = await project.startAll([]);
+      await founder.call('lock', 'first');
+      await founder.stop();
+      project.install(from);
+    }
     const { host, guests } = await project.startAll();
     project.install(to);
     await host.stop();
@@ -158,7 +169,7 @@ describe.concurrent.for(['this-machine', 'a list'])('with %s as peers', (peers) 
       cpSync(join(work, THIS, 'dist/prebuilds'), join(project.installed, 'dist/prebuilds'), { recursive: true });
       await untilReason(guest, /thread/i);
       project.install(THIS);
-      await expect.poll(() => guest.call('status')).toMatchObject({ isHost: true, reason: null });
+      await context.expect.poll(() => guest.call('status')).toMatchObject({ isHost: true, reason: null });
       await expectLocksKept(guests, await project.start());
     },
   );
