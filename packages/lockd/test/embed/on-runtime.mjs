@@ -43,6 +43,7 @@ async function checkTakeover() {
     await once(host, 'exit');
     assert.ok((await locks.withLock('other', (lock) => lock.token)) > held.token);
     assert.ok(held.held && (await locks.cluster.status()).isHost);
+    await held.release();
     await locks.close();
     assert.ok(!existsSync(`${options.dataDir}/socket`));
   } finally {
@@ -119,6 +120,7 @@ async function checkCluster() {
   assert.equal((await others[2].tryAcquire('held')).ok, false);
   await until(others[0], ({ node }) => node?.members.filter(({ role }) => role === 'voter').length === 3);
   assert.ok(held.held);
+  await held.release();
 
   const stranger = await start(4, { secret: '2'.repeat(32) });
   await until(stranger, ({ reason }) => reason.includes('another secret'));

@@ -1,5 +1,5 @@
 import { lstatSync, mkdirSync, readdirSync, realpathSync, rmSync } from 'node:fs';
-import { enableCompileCache, flushCompileCache } from 'node:module';
+import module from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 
@@ -9,17 +9,20 @@ const OPEN_TO_OTHERS = 0o077;
 const WRITABLE_BY_OTHERS = 0o022;
 const STICKY = 0o1000;
 
+/** Deno has neither function. */
+const { enableCompileCache, flushCompileCache } = module as Partial<typeof module>;
+
 /** Runs `load` with the compile cache of Node.js, if it is available. Other threads are not affected. */
 export async function withCompileCache(load: () => Promise<unknown>): Promise<void> {
   const isEnabled = enable();
   await load();
   // Node.js would wait for the thread's end, which a killed process never reaches.
-  if (isEnabled) flushCompileCache();
+  if (isEnabled) flushCompileCache?.();
 }
 
 function enable(): boolean {
   const { NODE_COMPILE_CACHE: ownCache = '', NODE_DISABLE_COMPILE_CACHE: disabled } = process.env;
-  if (ownCache !== '' || disabled !== undefined) return false;
+  if (enableCompileCache === undefined || ownCache !== '' || disabled !== undefined) return false;
   try {
     // Windows has no user IDs, so the directory's owner cannot be checked there.
     const uid = process.geteuid?.();
