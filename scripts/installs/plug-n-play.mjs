@@ -10,7 +10,7 @@ const STOP_MS = 60_000;
 
 /** A program whose job ends only after SIGTERM has arrived, so the job completes only if `close` waits for it. */
 const JOB = `import { embed } from 'lockd';
-  const locks = await embed({ peers: 'this-machine', port: Number(process.env.PORT), dataDir: 'embedded' });
+  const locks = await embed({ peers: 'this-machine', port: Number(process.env.PORT), dataDir: process.cwd() + '/embedded' });
   const signaled = new Promise((resolve) => process.once('SIGTERM', resolve));
   void signaled.then(() => locks.close({ drain: '30s' }));
   const { ran } = await locks.once('report', { key: 'today', wait: 0 }, async () => {

@@ -37,10 +37,7 @@ beforeAll(() => {
 afterAll(() => rmSync(work, { recursive: true, force: true }));
 
 test('a node started from the container image’s files passes the health check without root', withTools(runsHealthily));
-test(
-  'the health check of compose.yaml passes only for a node that is ready, with and without a secret',
-  withTools(checksReadiness),
-);
+test('the health check of compose.yaml passes only for a node that is ready', withTools(checksReadiness));
 test(
   'the replicas of compose-embedded.yaml keep their cluster and its records through a redeploy, and stop within the grace period',
   withTools(runsUnderCompose),
@@ -158,36 +155,35 @@ async function runsHealthily() {
 
 async function checksReadiness() {
   const args = ['-f', deploy('compose.yaml'), 'config', '--format', 'json'];
-  const { services } = JSON.parse(run('docker-compose', args, { LOCKD_CLIENT_TOKEN: 'secret' }));
-  for (const secret of [{}, { LOCKD_SECRET: 's'.repeat(32) }]) {
-    const port = await reservePorts(4);
-    const check = (path) =>
-      run(
-        process.execPath,
-        ['-e', services.n1.healthcheck.test.at(-1).replace('7101', port).replace('/readyz', path)],
-        secret,
-      );
-    const start = (index) => {
-      const env = {
-        ...secret,
-        PATH: process.env.PATH,
-        LOCKD_DATA_DIR: mkdtempSync(join(work, 'node-')),
-        LOCKD_NAME: `n${index}`,
-        LOCKD_LISTEN_CLIENT: `127.0.0.1:${port + index}`,
-        LOCKD_LISTEN_PEER: `127.0.0.1:${port + 2 + index}`,
-        LOCKD_INITIAL_CLUSTER: `n0=127.0.0.1:${port + 2},n1=127.0.0.1:${port + 3}`,
-      };
-      return new Subprocess(join(image, 'bin', 'lockd.js'), ['start'], { env });
+  const secrets = { LOCKD_CLIENT_TOKEN: 'secret', LOCKD_PEER_SECRET: 's'.repeat(32) };
+  const { services } = JSON.parse(run('docker-compose', args, secrets));
+  const port = await reservePorts(4);
+  const check = (path) =>
+    run(
+      process.execPath,
+      ['-e', services.n1.healthcheck.test.at(-1).replace('7101', port).replace('/readyz', path)],
+      secrets,
+    );
+  const start = (index) => {
+    const env = {
+      ...secrets,
+      PATH: process.env.PATH,
+      LOCKD_DATA_DIR: mkdtempSync(join(work, 'node-')),
+      LOCKD_NAME: `n${index}`,
+      LOCKD_LISTEN_CLIENT: `127.0.0.1:${port + index}`,
+      LOCKD_LISTEN_PEER: `127.0.0.1:${port + 2 + index}`,
+      LOCKD_INITIAL_CLUSTER: `n0=127.0.0.1:${port + 2},n1=127.0.0.1:${port + 3}`,
     };
-    const nodes = [start(0)];
-    try {
-      await retried(() => check('/livez'));
-      assert.throws(() => check('/readyz'));
-      nodes.push(start(1));
-      await retried(() => check('/readyz'));
-    } finally {
-      await Promise.all(nodes.map((node) => node.stop(0)));
-    }
+    return new Subprocess(join(image, 'bin', 'lockd.js'), ['start'], { env });
+  };
+  const nodes = [start(0)];
+  try {
+    await retried(() => check('/livez'));
+    assert.throws(() => check('/readyz'));
+    nodes.push(start(1));
+    await retried(() => check('/readyz'));
+  } finally {
+    await Promise.all(nodes.map((node) => node.stop(0)));
   }
 }
 

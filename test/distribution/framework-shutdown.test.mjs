@@ -89,11 +89,11 @@ function expectBeforeClosing(app, event) {
   expect(app.events.slice(0, app.events.indexOf('lockd-closing'))).toContain(event);
 }
 
-/** Installs a project for the current suite. The older versions load lockd's CommonJS files, as Jest does. */
-function useProject(framework, isNewest, libraries) {
+/** Installs a project for the current suite. Without `requiresEsm`, it loads lockd's CommonJS files, as Jest does. */
+function useProject(framework, requiresEsm, libraries) {
   const project = {
     framework,
-    nodeFlags: isNewest ? [] : ['--no-experimental-require-module'],
+    nodeFlags: requiresEsm ? [] : ['--no-experimental-require-module'],
     compile(files, ...flags) {
       write(project.folder, '.', files);
       const args = [...COMPILER_FLAGS.split(' '), ...flags, ...Object.keys(files)];
@@ -321,7 +321,8 @@ describe.each(firstUnlessFull([12, 11, 10]))('NestJS %i', (major) => {
       ? ['@apollo/server@4', '@as-integrations/fastify@2']
       : ['@apollo/server@5', '@as-integrations/fastify@3', '@as-integrations/express5@1']),
   ];
-  const project = useProject('nestjs', major === 12, [...parts, ...apollo, 'socket.io-client@4']);
+  // The Fastify adapter of NestJS 11 requires an ES module.
+  const project = useProject('nestjs', major >= 11, [...parts, ...apollo, 'socket.io-client@4']);
   testTypes(project);
 
   describe.each(['express', 'fastify'])('on %s', (adapter) => {

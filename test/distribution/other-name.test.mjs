@@ -65,7 +65,7 @@ test.each([NAME, 'lockd'])('installed as %s, the command and embed work, also wi
   const project = write(work, name.replaceAll(/\W/g, ''), {
     ...EMPTY_PROJECT,
     'app.mjs': `import { embed } from '${name}';
-      const locks = await embed({ peers: 'this-machine', port: ${await reservePorts(1)}, dataDir: 'data' });
+      const locks = await embed({ peers: 'this-machine', port: ${await reservePorts(1)}, dataDir: process.cwd() + '/data' });
       await locks.withLock('a', { wait: '2m' }, () => console.log('granted'));
       await locks.close();`,
   });

@@ -141,6 +141,17 @@ async function restore(fleet, words, source = 'locks.backup') {
   expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/Kept: \d+ records.*was created/s) });
 }
 
+/** Resolves to the command that the instances print after a loss of all disks. No lock is held, so it skips the pause. */
+async function commandForEmptyCluster(fleet) {
+  const advice = async () =>
+    /for an empty cluster run: (lockd init .*) --pause/.exec((await fleet.statusOf(1)).reason)?.[1];
+  return `node_modules/.bin/${await until('the advice', advice, HANG_MS, 200)} --pause 0`;
+}
+
+async function createEmptyCluster(fleet) {
+  expect(await fleet.shell(1, await commandForEmptyCluster(fleet))).toMatchObject({ code: 0 });
+}
+
 async function withRecords(fleet, app) {
   await fleet.untilSafe();
   const outside = await fleet.start(0, {
@@ -251,6 +262,7 @@ describe.concurrent('three machines', { timeout: 3 * HANG_MS }, () => {
 
       const old = await fleet.loseDisks();
       await fleet.startAll(autoInit);
+      await createEmptyCluster(fleet);
       await fleet.untilSafe();
       const lastToken = await outside.call('token');
 
@@ -280,7 +292,7 @@ function untilWarned(app, pattern) {
 describe('the data directories of autoInit', { tags: 'full', timeout: 3 * HANG_MS }, () => {
   const autoInit = { autoInit: true };
 
-  test('a first start has two warnings, and a stop during the countdown after a loss keeps the records', async (context) => {
+  test('a first start has two warnings, and after a loss the instances wait for their directories', async (context) => {
     const fleet = await fleetOf(context);
     const apps = await fleet.startAll(autoInit);
     await fleet.untilSafe();
@@ -295,7 +307,8 @@ describe('the data directories of autoInit', { tags: 'full', timeout: 3 * HANG_M
 
     const volumes = await fleet.loseDisks();
     for (const [at, app] of (await fleet.startAll(autoInit)).entries())
-      await untilWarned(app, `stop all instances before then.* was ${fleet.diskOf(at + 1)}/lockd/cluster-7101`);
+      await untilWarned(app, `LOCKD_SEVERAL_DATA_DIRS.*${fleet.diskOf(at + 1)}/lockd/cluster-7101`);
+    await commandForEmptyCluster(fleet);
     await fleet.swapDisks(volumes);
     const again = await fleet.startAll(autoInit);
     expect(await again[0].call('jobs', 11)).toBe(1);
@@ -369,6 +382,8 @@ describe('the data directories of autoInit', { tags: 'full', timeout: 3 * HANG_M
     const temporary = mkdtempSync(join(tmpdir(), 'lockd-suite-'));
     context.onTestFinished(() => rmSync(temporary, { recursive: true, force: true }));
     await expectOnly(await startWith((port) => join(temporary, `${port}`)), calm);
+    // Even a read-only note would keep the instances from creating a cluster.
+    rmSync(join(fleet.homeOf(1), '.local/state/lockd/last-cluster'), { recursive: true });
     expect(await fleet.shell(0, `mount --bind -o ro "${fleet.homeOf(1)}" "${fleet.homeOf(1)}"`)).toMatchObject({
       code: 0,
     });
@@ -396,15 +411,16 @@ describe('the data directories of autoInit', { tags: 'full', timeout: 3 * HANG_M
   /** Leaves a cluster with 10 records on the `other` disks, and runs a later one with 20. */
   async function twoClusters(context) {
     const fleet = await fleetOf(context);
-    const found = async (records) => {
+    const found = async (records, create) => {
       const [app] = await fleet.startAll(autoInit);
+      await create?.(fleet);
       await fleet.untilSafe();
       expect(await app.call('jobs', records)).toBe(records);
       return { id: (await app.call('status')).clusterId, token: await app.call('token') };
     };
     const earlier = await found(10);
     const other = await fleet.loseDisks();
-    return { fleet, other, earlier, later: await found(20) };
+    return { fleet, other, earlier, later: await found(20, createEmptyCluster) };
   }
 
   /** Resolves to the command that an instance prints for keeping this cluster. No lock is held, so it skips the pause. */

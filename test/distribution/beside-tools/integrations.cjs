@@ -8,7 +8,8 @@ module.exports = async function embedObserved(embed, options) {
   const log = { debug() {}, info() {}, error() {}, warn: (text, fields) => warnings.push(`${fields?.code} ${text}`) };
   const startSpan = (name) => ({ setAttribute() {}, setStatus() {}, end: () => spans.push(name) });
   const tracer = { startSpan, startActiveSpan: (name, _options, run) => run(startSpan(name)) };
-  const locks = await embed({ ...options, log, tracer });
+  // Without `strict`, an unknown option is an easy way to cause a warning.
+  const locks = await embed({ ...options, log, tracer, strict: false });
   const countLogged = (step) => {
     const option = `${step}${options.port}`;
     locks.semaphore('permits', { limit: 1, [option]: true });
