@@ -144,7 +144,7 @@ async function restore(fleet, words, source = 'locks.backup') {
 /** Resolves to the command that the instances print after a loss of all disks. No lock is held, so it skips the pause. */
 async function commandForEmptyCluster(fleet) {
   const advice = async () =>
-    /for an empty cluster run: (lockd init .*) --pause/.exec((await fleet.statusOf(1)).reason)?.[1];
+    /for an empty cluster run `(lockd init .*) --pause/.exec((await fleet.statusOf(1)).reason)?.[1];
   return `node_modules/.bin/${await until('the advice', advice, HANG_MS, 200)} --pause 0`;
 }
 
