@@ -131,7 +131,7 @@ test.each(['the timer', 'settled()'])(
 
 test.each([
   [true, []],
-  [false, [expect.stringContaining('Check lockd status')]],
+  [false, [expect.stringContaining('The error of a lock call has the cause')]],
 ])('a client whose instance is ready again has 10 s more to open its session (opens: %s)', async (opens, warnings) => {
   const { client, warningsAfter } = start({ reason: 'the client has no session yet' });
   client.emit('disconnected');
