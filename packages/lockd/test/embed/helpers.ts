@@ -30,6 +30,11 @@ export function replaceBuiltin<Module extends object>(module: Module, name: keyo
   set(replacement);
 }
 
+/** Returns the line of a mount table for a Docker volume at `path`. */
+export function volumeAt(path: string): string {
+  return `9 8 254:0 /volumes/shop/_data ${path.replaceAll(' ', '\\040')} rw - ext4 none rw\n`;
+}
+
 /** Puts this test in a container with this mount table, or with an unreadable one. With undefined, it is in none. */
 export function stubContainer(mountTable: string | Error | undefined): void {
   const { existsSync, readFileSync } = fs;

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { refuseMissingVolume } from '../../../src/embed/app-thread/missing-volume.ts';
 import { type EmbedOptions, parseOptions } from '../../../src/embed/app-thread/options.ts';
 import { embed } from '../../../src/embed/embed.ts';
-import { stubContainer, temporaryDirectory } from '../helpers.ts';
+import { stubContainer, temporaryDirectory, volumeAt } from '../helpers.ts';
 
 const LAYER = '8 7 0:50 / / rw - overlay overlay rw\n';
 const LOCAL = { peers: 'this-machine' };
@@ -55,7 +55,7 @@ test('a link to a volume counts before the directory exists', () => {
   const state = inContainer({ NODE_ENV: 'production' });
   mkdirSync(join(state, 'volume'));
   symlinkSync(join(state, 'volume'), join(state, 'lockd'));
-  stubContainer(`${LAYER}9 8 254:0 /volumes/shop/_data ${join(state, 'volume')} rw - ext4 none rw\n`);
+  stubContainer(LAYER + volumeAt(join(state, 'volume')));
   expect(refusalOf(LOCAL)).toBeUndefined();
 });
 

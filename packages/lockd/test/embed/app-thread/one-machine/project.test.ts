@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { refuseOtherProject } from '../../../../src/embed/app-thread/one-machine/project.ts';
 import { parseOptions } from '../../../../src/embed/app-thread/options.ts';
-import { including, processWarnings, stubContainer, temporaryDirectory } from '../../helpers.ts';
+import { including, processWarnings, stubContainer, temporaryDirectory, volumeAt } from '../../helpers.ts';
 
 function setUp() {
   stubContainer(undefined);
@@ -53,7 +53,7 @@ test('the packages of one working tree are one project', () => {
 test('containers that mount one volume share it on purpose', () => {
   const { dataDir, start } = setUp();
   start('a web');
-  stubContainer(`9 8 254:0 /volumes/shop/_data ${dataDir} rw - ext4 none rw\n`);
+  stubContainer(volumeAt(dataDir));
   vi.stubEnv('XDG_STATE_HOME', '');
   expect(() => start('b worker')).toThrow('default port');
   vi.stubEnv('XDG_STATE_HOME', dataDir);
