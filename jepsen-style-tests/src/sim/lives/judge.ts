@@ -39,8 +39,8 @@ export class Judge implements TruthEvents {
   readonly #leaders = new Map<number, Machine>();
   readonly #promises = new Map<Machine, Promises>();
   #held: HeldLock[] = [];
-  /** The index after which the log continues. An only voter that was moved raises it, if it has every entry. */
-  #lastIndex: number | undefined;
+  /** The index of the last committed entry, and those to which an only voter with that entry has skipped since. */
+  #ends = new Set<number>();
 
   constructor({ world, trace, counters }: RunParts) {
     this.truth = new Truth(new LogTrace(world, trace, this), counters);
@@ -56,12 +56,8 @@ export class Judge implements TruthEvents {
     this.directories.onTransition(machine, event);
     const promises = this.#promises.get(machine) ?? { storedIndex: 0, votes: new Map() };
     this.#promises.set(machine, promises);
-    if (
-      type === 'snapshot' &&
-      state.configuration.voters.join() === machine.name &&
-      promises.storedIndex === this.#lastIndex
-    )
-      this.#lastIndex = state.lastIndex;
+    const isSkip = type === 'snapshot' && state.configuration.voters.join() === machine.name;
+    if (isSkip && this.#ends.has(promises.storedIndex)) this.#ends.add(state.lastIndex);
     promises.storedIndex = Math.max(promises.storedIndex, state.stableIndex);
     if (state.votedFor !== undefined) promises.votes.set(state.term, state.votedFor);
     if (state.role !== 'leader') return;
@@ -79,9 +75,9 @@ export class Judge implements TruthEvents {
   applies({ label }: Machine, index: number, term: number, entry: Uint8Array): void {
     const hash = fingerprint(entry);
     if (!this.#entries.has(index)) {
-      if (index - 1 !== (this.#lastIndex ?? index - 1))
+      if (this.#ends.size > 0 && !this.#ends.has(index - 1))
         throw new Violation('one log', `${label} begins a second log at ${index}`);
-      this.#lastIndex = index;
+      this.#ends = new Set([index]);
       this.directories.committed(index, term, entry);
     }
     const first = this.#entries.get(index) ?? { term, hash, by: label };

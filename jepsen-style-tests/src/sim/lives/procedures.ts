@@ -247,7 +247,10 @@ export class Procedures {
     }
     for (const machine of lost) onRetired(machine);
     const isListed = successors.every(({ flags }) => flags.join === undefined);
-    if (hasAutopilot && keepsAddress && isListed && wereRegistered && site.absent.size === 0) {
+    // The autopilot removes no initial member if the later members would then be a quorum.
+    const later = site.members.filter((member) => !site.isFounder(member));
+    const mayRemove = 2 * later.length < site.members.length;
+    if (hasAutopilot && keepsAddress && isListed && mayRemove && wereRegistered && site.absent.size === 0) {
       counters.add('replacement left to the autopilot');
       return;
     }
