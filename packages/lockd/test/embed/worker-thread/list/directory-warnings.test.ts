@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { isVoter } from '../../../../src/embed/discovery/protocol.ts';
+import type { InitRequest } from '../../../../src/embed/discovery/init.ts';
+import { isSuccessor, isVoter } from '../../../../src/embed/discovery/protocol.ts';
 import { DirectoryWarnings, type Note, type Use } from '../../../../src/embed/worker-thread/list/directory-warnings.ts';
 import { EXPECTED_AT_FIRST } from '../../../../src/explain/first-deploy.ts';
 import { including } from '../../helpers.ts';
@@ -60,12 +61,12 @@ class Machines {
   }
 
   /** Follows the advice for a cluster that is lost for good. */
-  async initAgain() {
+  async initAgain(request: InitRequest = { pauseMs: 0 }) {
     await this.fleet.until(
       () => this.reports.every(({ reason }) => reason?.includes('no instance has that data')),
       5000,
     );
-    await this.fleet.init({ pauseMs: 0 });
+    await this.fleet.init(request);
     return this.healthy();
   }
 
@@ -140,6 +141,13 @@ test('instances without their volumes warn at once, create no cluster, and resum
   await machines.restart(ABC, '/1');
   expect(await machines.healthy()).toEqual(first);
   expectWarnings(machines);
+});
+
+test('lockd init after a noted loss waits for the old locks, and creates a successor', async () => {
+  const { machines, fleet, first } = await Machines.founded();
+  await machines.restart(ABC, '/2');
+  expect(isSuccessor(await machines.initAgain({}), first)).toBe(true);
+  expect(fleet.initLines).toContainEqual(expect.stringMatching(/^Waiting 1[78][.\d]* s for the locks/));
 });
 
 test('after a new cluster and a rollback to the old directories, the advice is to restore', {
