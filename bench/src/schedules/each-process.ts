@@ -39,11 +39,10 @@ function runBatch(
   function* items(): Generator<number> {
     for (let item = 0; hasItem(item); item++) yield item;
   }
-  return locks
-    .schedule('batch', '@yearly', { timeZone: 'UTC' }, ({ each }) =>
-      each(step, items(), { id: String, concurrency }, work),
-    )
-    .runNow();
+  const job = locks.schedule('batch', '@yearly', { timeZone: 'UTC' }, ({ each }) =>
+    each(step, items(), { id: String, concurrency }, work),
+  );
+  return job.runNow().finally(() => job.stop());
 }
 
 async function measureSpeed(seconds: number): Promise<EachSpeed> {
@@ -55,8 +54,8 @@ async function measureSpeed(seconds: number): Promise<EachSpeed> {
   const startMs = performance.now();
   const { ran } = (await runBatch('send', lasting(seconds))) as lockd.EachResult;
   const ranMs = performance.now();
-  await runBatch('send', (item) => item < ran);
-  return { run: (1000 * ran) / (ranMs - startMs), skipped: (1000 * ran) / (performance.now() - ranMs) };
+  const { skipped } = (await runBatch('send', (item) => item < ran)) as lockd.EachResult;
+  return { run: (1000 * ran) / (ranMs - startMs), skipped: (1000 * skipped) / (performance.now() - ranMs) };
 }
 
 async function measureMemory(count: number): Promise<EachMemory> {
