@@ -147,7 +147,7 @@ test('lockd init after a noted loss waits for the old locks, and creates a succe
   const { machines, fleet, first } = await Machines.founded();
   await machines.restart(ABC, '/2');
   expect(isSuccessor(await machines.initAgain({}), first)).toBe(true);
-  expect(fleet.initLines).toContainEqual(expect.stringMatching(/^Waiting 1[78][.\d]* s for the locks/));
+  expect(fleet.initLines).toContainEqual(including('Waiting 18 s for the locks'));
 });
 
 test('after a new cluster and a rollback to the old directories, the advice is to restore', {
