@@ -33,9 +33,14 @@ export function pauseAfter(table: LockTable): number {
   return Math.max(PAUSE_MIN_MS, everMs, withGrace(longestOpenTtlMs(table)));
 }
 
+/** Returns the longest TTL or lease that expires during this pause, in milliseconds. */
+function coveredBy(pauseMs: number): number {
+  return Math.floor((pauseMs * 6) / 7);
+}
+
 export function pauseCoverage(table: LockTable, pauseMs: number): PauseCoverage {
   return {
-    coveredTtlMs: Math.floor((pauseMs * 6) / 7),
+    coveredTtlMs: coveredBy(pauseMs),
     longestTtlMs: Math.max(table.longestTtlMs, longestOpenTtlMs(table)),
     ...(table.longestKeyedLeaseMs > 0 ? { longestKeyedLeaseMs: table.longestKeyedLeaseMs } : {}),
   };
@@ -58,6 +63,11 @@ export function widestCoverage(all: readonly PauseCoverage[]): PauseCoverage {
  */
 export function pauseAssumptions(coverage: PauseCoverage): readonly string[] {
   return [...sessionAssumptions(coverage), ...keyedAssumptions(coverage)];
+}
+
+/** Like `pauseAssumptions`, if no log tells which TTLs and leases the old cluster has granted. */
+export function assumptionWithoutLog(pauseMs: number): string {
+  return `Assumption: no session TTL and no lease of a keyed lock was above ${Math.floor(coveredBy(pauseMs) / 1000)} s. If one was, cancel this command, and run it with a --pause of that time plus a sixth.`;
 }
 
 /**

@@ -54,9 +54,14 @@ class Machines {
   }
 
   /** Starts without data and without notes, as in new containers. */
-  async replace() {
+  async startWithoutNotes() {
     this.#notes.clear();
     await this.restart(ABC, '/1', 'unmounted');
+  }
+
+  /** Resolves to the cluster that the instances then create. */
+  async replace() {
+    await this.startWithoutNotes();
     return this.healthy();
   }
 
@@ -147,7 +152,23 @@ test('lockd init after a noted loss waits for the old locks, and creates a succe
   const { machines, fleet, first } = await Machines.founded();
   await machines.restart(ABC, '/2');
   expect(isSuccessor(await machines.initAgain({}), first)).toBe(true);
-  expect(fleet.initLines).toContainEqual(including('Waiting 18 s for the locks'));
+  expect(fleet.initLines.slice(-2)).toEqual([
+    including('no session TTL and no lease of a keyed lock was above 15 s'),
+    including('Waiting 18 s for the locks'),
+  ]);
+});
+
+test('lockd init creates a successor although the notes are lost during its pause', async () => {
+  const { machines, fleet, first } = await Machines.founded();
+  await machines.restart(ABC, '/2');
+  await fleet.time.pass(1000);
+  const init = fleet.beginInit({}, ABC);
+  await fleet.time.pass(10_000);
+  await machines.startWithoutNotes();
+  const { clusterId } = await fleet.finish(init, 60_000);
+  const second = await machines.healthy();
+  expect(second.id).toBe(clusterId);
+  expect(isSuccessor(second, first)).toBe(true);
 });
 
 test('after a new cluster and a rollback to the old directories, the advice is to restore', {
