@@ -65,11 +65,6 @@ export class ClusterFaults<Node extends Member> {
     return this.injector.cameAbout;
   }
 
-  /** Nodes whose data is lost. */
-  get lost(): ReadonlySet<Node> {
-    return this.losses.lost;
-  }
-
   /** Starts the faults, and the operator who repairs the cluster. */
   start(inject: (drawn: Drawn) => void): void {
     this.injector.start((drawn) => {

@@ -1,6 +1,7 @@
 import { quorumVote } from '@lockd/raft';
 import type { Chance } from '@lockd/raft/testing';
 import type { RaftChecker } from './checker.ts';
+import type { Losses } from './losses.ts';
 import type { Member } from './member.ts';
 
 /**
@@ -16,11 +17,11 @@ export const NOT_JUDGED = 'liveness not judged: no quorum is left';
  */
 export function drawCore<Node extends Member>(
   nodes: readonly Node[],
-  lost: ReadonlySet<Node>,
+  { lost, undecided }: Losses<Node>,
   checker: RaftChecker,
   chance: Chance,
 ): Node[] | undefined {
-  const configurations = checker.possibleConfigurations();
+  const configurations = [...checker.possibleConfigurations(), ...undecided];
   let core = nodes.filter((node) => !lost.has(node));
   // The cluster has not bootstrapped yet, and the bootstrap may need any of the nodes.
   if (configurations.length === 0) return core;

@@ -2,6 +2,7 @@ import type { TraceEvent } from '@lockd/raft';
 import type { InjectedFault } from '../simulation.ts';
 import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
 import { ClusterFaults, type FaultDrawing } from './cluster-faults.ts';
+import type { Losses } from './losses.ts';
 import { type MemberFaults, SECOND_US } from './member-faults.ts';
 import { OlderCopies } from './older-copies.ts';
 import type { SimContext, SimNode } from './sim-node.ts';
@@ -75,9 +76,8 @@ export class Faults {
     return this.#cluster.cameAbout;
   }
 
-  /** Nodes whose data is lost. */
-  get lost(): ReadonlySet<SimNode> {
-    return this.#cluster.lost;
+  get losses(): Losses<SimNode> {
+    return this.#cluster.losses;
   }
 
   start(): void {

@@ -33,6 +33,13 @@ export class Losses<Node extends Member> {
     this.#proposed.push(change);
   }
 
+  /** The accepted changes that are neither committed nor replaced. Behind stalled disks, they are only in memory. */
+  get undecided(): readonly Configuration[] {
+    return this.#proposed
+      .filter(({ index }) => this.#checker.committedTerm(index) === undefined)
+      .map(({ configuration }) => configuration);
+  }
+
   /** Whether the cluster can lose this node's data. */
   canLose(node: Node): boolean {
     if (this.lost.has(node)) return false;

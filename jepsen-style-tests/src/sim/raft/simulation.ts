@@ -108,7 +108,7 @@ class RaftSimulation implements Run {
    * nodes stay broken, because healing them could hide a cluster that waits for them forever.
    */
   async conclude(): Promise<void> {
-    const core = drawCore(this.#nodes, this.#faults.lost, this.#checker, this.#chance);
+    const core = drawCore(this.#nodes, this.#faults.losses, this.#checker, this.#chance);
     if (core === undefined) {
       this.#counters.add(NOT_JUDGED, 1);
       this.#trace.event(this.#world.nowUs, 'nemesis', 'has destroyed more than a cluster can lose');
@@ -170,7 +170,7 @@ class RaftSimulation implements Run {
 
   /** Whether the node need not catch up: it is not a member, or its data is lost. */
   #isBystander(node: SimNode): boolean {
-    if (this.#faults.lost.has(node)) return true;
+    if (this.#faults.losses.lost.has(node)) return true;
     const { configuration } = this.#checker;
     return configuration === undefined || !isMember(configuration, node.id);
   }

@@ -2,6 +2,7 @@ import { membersOf, type NodeId, type TraceEvent } from '@lockd/raft';
 import type { Chance } from '@lockd/raft/testing';
 import { clientUrlOf, LATEST_LEVEL, peerAddressOf } from 'lockd/service';
 import { ClusterFaults, type FaultDrawing } from '../raft/cluster-faults.ts';
+import type { Losses } from '../raft/losses.ts';
 import { type MemberFaults, SECOND_US } from '../raft/member-faults.ts';
 import type { InjectedFault } from '../simulation.ts';
 import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
@@ -122,9 +123,8 @@ export class ServiceNemesis {
     return this.#cluster.cameAbout;
   }
 
-  /** Nodes whose data is lost. */
-  get lost(): ReadonlySet<ServiceNode> {
-    return this.#cluster.lost;
+  get losses(): Losses<ServiceNode> {
+    return this.#cluster.losses;
   }
 
   start(): void {

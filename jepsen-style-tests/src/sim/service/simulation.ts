@@ -209,7 +209,7 @@ class ServiceSimulation implements Run {
   }
 
   async conclude(): Promise<void> {
-    const core = drawCore(this.#nodes, this.#nemesis.lost, this.#checker, this.#chance);
+    const core = drawCore(this.#nodes, this.#nemesis.losses, this.#checker, this.#chance);
     if (core !== undefined) await this.#liveness(core);
     else {
       this.#counters.add(NOT_JUDGED);
