@@ -5,13 +5,15 @@ import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { LAST_RELEASE, RELEASE_ARCHIVE } from '../tools/testkit/release.js';
 import { withBuiltRelease } from './lib/built-release.mjs';
+import { bundleInternals } from './package/internals.mjs';
 
 /** Parts of a package that no test reads. Tests use this repository's LevelDB binaries instead of `prebuilds`. */
 const UNUSED = ['docs', 'bench', 'examples', 'dist/prebuilds', 'dist/types', 'dist/types-cjs'];
 
 if (!existsSync(RELEASE_ARCHIVE)) {
   process.stderr.write(`building release ${LAST_RELEASE.version} from commit ${LAST_RELEASE.commit}\n`);
-  await withBuiltRelease(LAST_RELEASE.commit, ({ installed, packages }) => {
+  await withBuiltRelease(LAST_RELEASE.commit, async ({ checkout, installed, packages }) => {
+    await bundleInternals(checkout, join(installed, 'node_modules/internals.mjs'));
     for (const place of packages)
       for (const unused of UNUSED) rmSync(join(place, unused), { recursive: true, force: true });
     // Test files that run in parallel must not read half an archive.

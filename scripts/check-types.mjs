@@ -14,18 +14,8 @@ const KEPT = join(root, 'jepsen-style-tests/releases/types.tar.gz');
 /** Types whose objects only lockd creates, from parts that it does not export. */
 const HANDLES = ['Election', 'Latch', 'LockClient', 'Semaphore', 'WebLockManager', 'OpenDriver', 'ManualDriver'];
 
-/** The entry points of the last release that its manual tells users not to import. */
-const INTERNAL = /\/(?:service|protocol|clock|system)$|^@lockd\/client\/node$/;
-
 /** The breaks of this release, each with a text of its upgrade step in the changelog. Empty it after a release. */
-const INTENDED = new Map([
-  ['AcquireLockOptions.reentrant: no longer accepts true', '`reentrant: true`'],
-  ['OnceOptions.reentrant: no longer accepts true', '`reentrant: true`'],
-  ['CronJobOptions.reentrant: no longer accepts true', '`reentrant: true`'],
-  ['JoinProbe.lastIndex: no longer accepts undefined', '`JoinProbe.lastIndex`'],
-  ['JoinProbe.lastIndex: is now required', '`JoinProbe.lastIndex`'],
-  ['TransportHandler.onPeerIdentity().code: can no longer be "rolled-back"', '`rolled-back`'],
-]);
+const INTENDED = new Map([]);
 
 const NODE_TYPES = { types: ['node'], typeRoots: [join(root, 'tools/node_modules/@types')] };
 
@@ -34,7 +24,7 @@ try {
   if ((await compileDeclarations()) !== 0) throw new Error('the declarations could not be compiled');
   for (const description of publicPackages) writeDeclarations(description, join(folder, description.sources));
   execFileSync('tar', ['-xzf', KEPT, '-C', folder]);
-  const modules = publicPackages.flatMap(entryPointsOf).filter(({ name }) => !INTERNAL.test(name));
+  const modules = publicPackages.flatMap(entryPointsOf);
   const [breaks] = findBreaks([modules], { handles: HANDLES, ...NODE_TYPES });
   const changelog = readFileSync(join(root, 'CHANGELOG.md'), 'utf8');
   const problems = [

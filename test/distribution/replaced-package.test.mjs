@@ -45,8 +45,6 @@ async function projectWith(first, { onTestFinished }, { peers = 'this-machine', 
   const cluster = peers === 'a list' && { peers: `127.0.0.1:${port}`, secret: '6f1c9a0be3d74258'.repeat(4) };
   const options = { peers, port, dataDir, sessionTtl: '2m', ...cluster };
 
-  let isFounded = false;
-
   function install(build) {
     rmSync(join(folder, 'node_modules'), { recursive: true, force: true });
     const place = isLinked ? join(folder, 'node_modules/.pnpm', build, 'node_modules/lockd') : installed;
@@ -85,8 +83,7 @@ async function projectWith(first, { onTestFinished }, { peers = 'this-machine', 
   /** Starts a host, and a guest of each format that holds the lock of that name. */
   async function startAll(formats = FORMATS) {
     const host = await start();
-    if (cluster && !isFounded) await host.call('init');
-    isFounded = true;
+    if (cluster) await host.call('init');
     const guests = await Promise.all(formats.map(start));
     for (const guest of guests) await guest.call('hold', guest.format);
     return { host, guests };
@@ -115,21 +112,13 @@ describe.concurrent.for(['this-machine', 'a list'])('with %s as peers', (peers) 
     [THIS, TWIN, 'npm'],
     [THIS, TWIN, 'pnpm'],
   ])('processes keep their locks if %s is replaced by %s, in the layout of %s', async ([from, to, layout], context) => {
-    const project = await projectWith(to === LAST ? LAST : from, context, { peers, isLinked: layout === 'pnpm' });
-    if (to === LAST) {
-      // The last release could not take over a cluster that this build has founded.
-      const { host: founder } = await project.startAll([]);
-      await founder.call('lock', 'first');
-      await founder.stop();
-      project.install(from);
-    }
+    const project = await projectWith(from, context, { peers, isLinked: layout === 'pnpm' });
     const { host, guests } = await project.startAll();
     project.install(to);
     await host.stop();
     // Right after a release, its files are those of this build.
     const [before, after] = [from, to].map((build) => readdirSync(join(work, build, 'dist/esm')).join());
-    const refusal = from === THIS ? RESTART : /cannot find|restart this process/i;
-    if (before !== after) await Promise.all(guests.map((guest) => untilReason(guest, refusal)));
+    if (before !== after) await Promise.all(guests.map((guest) => untilReason(guest, RESTART)));
     const restarted = await project.start();
     await expectLocksKept(guests, restarted);
     expect((await restarted.call('status')).isHost || before === after).toBe(true);

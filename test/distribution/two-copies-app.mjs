@@ -1,5 +1,4 @@
 // Its arguments are the options of `embed`, and the URLs of two copies of lockd. The first creates the instance.
-// With a third URL, that copy has founded the cluster earlier.
 import assert from 'node:assert/strict';
 
 /** No other instance could take the vote. */
@@ -7,19 +6,11 @@ const ALONE = { handover: 0 };
 
 const [json, ...urls] = process.argv.slice(2);
 const options = JSON.parse(json);
-const [one, other, founder] = await Promise.all(urls.map((url) => import(url)));
-const needsInit = options.peers !== 'this-machine';
-
-if (founder !== undefined) {
-  const locks = await founder.embed(options);
-  if (needsInit) await locks.cluster.init();
-  await locks.withLock('a', { wait: '2m' }, () => {});
-  await locks.close(ALONE);
-}
+const [one, other] = await Promise.all(urls.map((url) => import(url)));
 
 const first = await one.embed(options);
 const second = await other.embed({ ...options, onDisconnect: 'release' });
-if (needsInit && founder === undefined) await second.cluster.init();
+if (options.peers !== 'this-machine') await second.cluster.init();
 
 const earlier = await first.acquire('a', { wait: '2m' });
 await second.withLock('b', { wait: '2m' }, () => {});

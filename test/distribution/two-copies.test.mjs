@@ -41,9 +41,7 @@ describe.each(['this-machine', '127.0.0.1'])('with %s as peers', (peers) => {
       sessionTtl: '2m',
       ...(peers !== 'this-machine' && { secret: '6f1c9a0be3d74258'.repeat(4) }),
     };
-    // The last release could not take over a cluster that this build has founded.
-    const copies = [first, second, ...(first === THIS ? [LAST] : [])].map((copy) => urls[copy]);
-    const output = await execute(process.execPath, [APP, JSON.stringify(options), ...copies], work);
+    const output = await execute(process.execPath, [APP, JSON.stringify(options), urls[first], urls[second]], work);
     expect(output).toMatch(/^finished$/m);
   });
 });

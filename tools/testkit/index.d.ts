@@ -108,9 +108,10 @@ export class Release {
   get bin(): string;
   /** Imports this release's SDK. */
   client(): Promise<typeof Client>;
+  /** Imports this release's `lockd/service` and `@lockd/client/protocol`, which it does not publish. */
+  internals(): Promise<{ service: unknown; protocol: unknown }>;
   /** Returns the URL of a module of this release, given its path below `node_modules`. */
   urlOf(path: string): string;
-  load(path: string): Promise<unknown>;
   remove(): void;
 }
 

@@ -5,7 +5,7 @@
  * hash of that bundle, so a repeated command measures only what has changed.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join, relative, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -50,10 +50,6 @@ function extract(commit: string, folder: string): string {
   execFileSync('git', ['archive', '--output', join(folder, 'sources.tar'), commit, ...SOURCES], { cwd: ROOT });
   execFileSync('tar', ['-xf', 'sources.tar'], { cwd: folder });
   for (const path of COMMON) cpSync(join(ROOT, path), join(folder, path), { recursive: true });
-  // The last release has some exports of `lockd/service` in a second entry point.
-  const entries = join(folder, 'packages/lockd/src');
-  if (existsSync(join(entries, 'simulator.ts')))
-    appendFileSync(join(entries, 'service.ts'), "export * from './simulator.ts';\n");
   return folder;
 }
 

@@ -26,7 +26,6 @@ test('`each` works on a node of the last release with an access rule, ends its l
   });
   await node.event('ready');
   await using locks = await connect({ endpoints: [client], credentials: 'billing', prefix: 'shop/' });
-  await expect.poll(async () => (await locks.status()).level).toBe(3);
 
   const customers = Array.from({ length: 100 }, (_, index) => index);
   const sent: number[] = [];

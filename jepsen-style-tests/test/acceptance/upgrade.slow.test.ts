@@ -7,11 +7,8 @@ import { checkRollingUpgrade } from '../support/rolling-upgrade.ts';
 const earlier = new Release();
 afterAll(() => earlier.remove());
 
-/** The highest cluster level that the last release supports. */
-const LEVEL = 3;
-
 test('a rolling upgrade from the last release, a rollback and a second upgrade lose no lock under load from old and new clients', async () => {
-  await checkRollingUpgrade(earlier, LEVEL);
+  await checkRollingUpgrade(earlier);
 }, 240_000);
 
 test.for(['leader', 'newcomer'])(
@@ -36,14 +33,7 @@ test.for(['leader', 'newcomer'])(
         await load.stop();
         expect(load.ledger.violations).toEqual([]);
       },
-      {
-        bin: role === 'leader' ? earlier.bin : LOCKD_BIN,
-        prepare: (cluster) => {
-          // A new cluster of this release would start at a level that the last release cannot join.
-          for (const { spec } of cluster.nodes.values())
-            Object.assign(spec, { environment: { LOCKD_CLUSTER_LEVEL: String(LEVEL) } });
-        },
-      },
+      { bin: role === 'leader' ? earlier.bin : LOCKD_BIN },
     );
   },
 );

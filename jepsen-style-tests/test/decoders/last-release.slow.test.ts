@@ -12,8 +12,9 @@ vi.setConfig({ testTimeout: 0 });
 
 const release = new Release();
 afterAll(() => release.remove());
-const released = (await release.load('lockd/dist/esm/service.js')) as typeof service;
-const releasedProtocol = (await release.load('@lockd/client/dist/esm/protocol.js')) as typeof protocol;
+const internals = await release.internals();
+const released = internals.service as typeof service;
+const releasedProtocol = internals.protocol as typeof protocol;
 
 const SILENT = new Proxy({}, { get: () => () => {} }) as service.TableSink;
 

@@ -1,6 +1,5 @@
 import { Release } from '@lockd/testkit';
 import type * as service from 'lockd/service';
-import { BASE_LEVEL } from 'lockd/service';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { PodSetup } from '../../src/sim/embedded/context.ts';
 import { Fleet } from '../../src/sim/embedded/fleet.ts';
@@ -65,7 +64,7 @@ test('a voter warns if only spare instances stay, and no leader lasts long enoug
 describe('beside the last release', async () => {
   const release = new Release();
   afterAll(() => release.remove());
-  const { Controller } = (await release.load('lockd/dist/esm/service.js')) as typeof service;
+  const { Controller } = (await release.internals()).service as typeof service;
   const open: PodSetup['open'] = (environment) => Controller.open(environment);
 
   /** `isOld` gets the number of each instance that starts, from 1. With seed 2, the third one is the first leader. */
@@ -74,9 +73,7 @@ describe('beside the last release', async () => {
     return class extends Fleet {
       override start(setup: Parameters<Fleet['start']>[0] = {}): Pod {
         if (setup.hasLockd === false) return super.start(setup);
-        if (isOld(++started)) return super.start({ ...setup, open });
-        // The last release could not join a cluster that was founded at the latest level.
-        return super.start(started <= 3 ? { ...setup, level: BASE_LEVEL } : setup);
+        return super.start(isOld(++started) ? { ...setup, open } : setup);
       }
     };
   }

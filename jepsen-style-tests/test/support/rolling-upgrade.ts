@@ -1,14 +1,10 @@
-import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { connect } from '@lockd/client';
 import type { Release } from '@lockd/testkit';
 import { LOCKD_BIN, WAIT_MS, waitFor } from '@lockd/testkit';
 import { askAdmin } from '@lockd/testkit/raw-client';
-import { LATEST_LEVEL } from 'lockd/service';
+import { BASE_LEVEL, LATEST_LEVEL } from 'lockd/service';
 import { expect } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.ts';
-import type { NodeProcess } from '../../src/cluster/node-process.ts';
 import { LockFixtures } from './lock-fixtures.ts';
 import { LockLoad } from './lock-load.ts';
 import { withRealCluster } from './real-cluster.ts';
@@ -17,9 +13,9 @@ const LOAD = { clients: 2, workers: 4, names: 3 };
 
 /**
  * Upgrades a cluster from `release`, rolls it back and upgrades it again, under load from the old and the new SDK.
- * `level` is the highest cluster feature level that `release` supports.
+ * The cluster begins at the lowest level that serves, and is rolled back at the latest one.
  */
-export async function checkRollingUpgrade(release: Release, level: number): Promise<void> {
+export async function checkRollingUpgrade(release: Release): Promise<void> {
   await withRealCluster(
     async ({ cluster, endpoints }) => {
       const released = await release.client();
@@ -40,13 +36,10 @@ export async function checkRollingUpgrade(release: Release, level: number): Prom
         for (const keeper of keepers) expect(await keeper.problems()).toEqual([]);
       };
       await checkProgress();
-      for (const bin of [LOCKD_BIN, release.bin, LOCKD_BIN]) await roll(cluster, bin, checkProgress);
+      pinLevel(cluster, {});
+      await roll(cluster, LOCKD_BIN, checkProgress);
       await finishUpgrade(cluster);
-      await checkProgress();
-      if (level < LATEST_LEVEL) {
-        await checkDowngradeRefused(cluster, release);
-        await checkProgress();
-      }
+      for (const bin of [release.bin, LOCKD_BIN]) await roll(cluster, bin, checkProgress);
       for (const load of loads) {
         await load.stop();
         expect(load.ledger.violations).toEqual([]);
@@ -56,8 +49,13 @@ export async function checkRollingUpgrade(release: Release, level: number): Prom
         expect(last).toBeGreaterThan(largest);
       }
     },
-    { bin: release.bin },
+    { bin: release.bin, prepare: (cluster) => pinLevel(cluster, { LOCKD_CLUSTER_LEVEL: String(BASE_LEVEL) }) },
   );
+}
+
+/** Takes effect at each node's next start. */
+function pinLevel(cluster: Cluster, environment: { LOCKD_CLUSTER_LEVEL?: string }): void {
+  for (const { spec } of cluster.nodes.values()) Object.assign(spec, { environment });
 }
 
 /** Restarts the nodes one at a time with another binary. */
@@ -78,28 +76,4 @@ async function finishUpgrade(cluster: Cluster): Promise<void> {
     return reply?.ok === true ? reply : undefined;
   }, WAIT_MS);
   expect(answer?.['level']).toBe(LATEST_LEVEL);
-}
-
-/** Restarts the whole cluster with the last release, which must refuse the data and leave it unchanged. */
-async function checkDowngradeRefused(cluster: Cluster, release: Release): Promise<void> {
-  const nodes = [...cluster.nodes.values()];
-  await Promise.all(nodes.map((node) => node.terminate()));
-  const checkRefusal = async (node: NodeProcess): Promise<void> => {
-    const before = contentOf(node.spec.dataDir);
-    node.bin = release.bin;
-    await expect(node.start()).rejects.toThrow('Start the version that wrote the directory, or a later one');
-    expect(contentOf(node.spec.dataDir)).toEqual(before);
-    node.bin = LOCKD_BIN;
-  };
-  // All at once, because the outage must be shorter than the session TTL of the load.
-  await Promise.all(nodes.map(checkRefusal));
-  await Promise.all(nodes.map((node) => node.start()));
-  expect(await cluster.waitForHealth(WAIT_MS)).toBe(true);
-}
-
-/** Returns the SHA-1 hash of each file in a node's data directory, by path. */
-function contentOf(dataDir: string): Record<string, string> {
-  const files = readdirSync(dataDir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
-  const paths = files.map((entry) => join(entry.parentPath, entry.name)).sort();
-  return Object.fromEntries(paths.map((path) => [path, createHash('sha1').update(readFileSync(path)).digest('hex')]));
 }

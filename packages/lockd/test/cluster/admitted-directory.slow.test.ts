@@ -28,7 +28,7 @@ async function expectToServe(bin: string, dataDir: string): Promise<void> {
   const [client, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
   const addresses = ['--listen-client', client, '--listen-peer', peer, '--initial-cluster', `n1=${peer}`];
   const args = ['start', '--name', 'n1', '--data-dir', dataDir, ...addresses];
-  const node = new LockdProcess(args, { LOCKD_CLUSTER_LEVEL: '3' }, { bin });
+  const node = new LockdProcess(args, {}, { bin });
   try {
     const locks = await connect({ endpoints: [`ws://${client}`], connectTimeout: WAIT_MS });
     expect(await locks.once('job', { key: 'first' }, () => {})).toMatchObject({ ran: false });

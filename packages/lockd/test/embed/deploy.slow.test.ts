@@ -414,8 +414,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     const release = new Release();
     onTestFinished(() => release.remove());
     const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
-    // The last release could not join a cluster that this build has founded.
-    const first = await start(released);
+    const first = await start();
     await first.call('init');
     await expectGrant(first);
     await kill(first);
