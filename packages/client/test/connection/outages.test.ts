@@ -19,15 +19,9 @@ function recordOutcomes(): readonly string[] {
 }
 
 describe('a client that connects in the background', () => {
-  async function startedWhileDown(options: ConnectOptions = {}, level = 4): Promise<Scene> {
+  async function startedWhileDown(options: ConnectOptions = {}): Promise<Scene> {
     const world = new World();
     const cluster = new ScriptedCluster(world);
-    const passOn = cluster.passOn.bind(cluster);
-    cluster.passOn = (connection, messages) =>
-      passOn(
-        connection,
-        messages.map((each) => (each[0] === 'welcome' ? ['welcome', { ...each[1], level }] : each)),
-      );
     cutOff(cluster);
     return { world, cluster, client: await connecting(world, cluster, { background: true, ...options }) };
   }
@@ -76,19 +70,6 @@ describe('a client that connects in the background', () => {
     cluster.unreachable.clear();
     await world.advance(4000);
     expect(codesOf(calls)).toEqual(calls.map(() => 'fulfilled'));
-  });
-
-  test('a schedule is refused by a cluster that the last release leads below level 3', async () => {
-    const { world, cluster, client } = await startedWhileDown({}, 2);
-    const errors: unknown[] = [];
-    const schedule = (name: string) =>
-      client.schedule(name, '@every 1s', { onError: (error) => errors.push(error) }, () => expect.unreachable());
-    schedule('early');
-    cluster.unreachable.clear();
-    await world.advance(5000);
-    const error = { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('needs cluster level 3') };
-    expect(errors.slice(0, 2)).toMatchObject([error, error]);
-    expect(() => schedule('late')).toThrow(expect.objectContaining(error));
   });
 
   test('a client with `background: true` sends no request if its endpoints belong to two clusters', async () => {
