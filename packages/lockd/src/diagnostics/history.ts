@@ -16,7 +16,6 @@ import type { Session } from '../lock-table/state/session.ts';
 import type { Force } from '../lock-table/state/sink.ts';
 import type { Clock } from '../support/clock.ts';
 import { type EntryTimes, LONG_MS } from '../support/entry-times.ts';
-import { LAST_RELEASE_FLAGS } from '../support/last-release-flags.ts';
 import type { Logger } from '../support/log.ts';
 import {
   beganBy,
@@ -387,7 +386,6 @@ export class History {
     // instead of in neither.
     const now = {
       index: table.index,
-      ...LAST_RELEASE_FLAGS.history,
       ...(times.isLive && query.search === undefined ? this.#current(query) : { current: null }),
     };
     if (store === undefined) return { ...now, holds: [], covered: [] };

@@ -2,7 +2,6 @@ import { printable } from '@lockd/client/portable';
 import type { PeerIdentity, RecoveryStanding, Standing } from '@lockd/raft/node';
 import { clientUrlProblem, hostPortProblem } from '../config/addresses.ts';
 import { isNodeName } from '../config/config.ts';
-import { LAST_RELEASE_FLAGS } from '../support/last-release-flags.ts';
 import { VERSION } from '../support/version.ts';
 import { type NodeVersion, nodeVersionIn } from './node-version.ts';
 
@@ -69,7 +68,6 @@ export function encodeText(frame: LinkText): string {
     client: hello.client ?? null,
     peer: hello.peer ?? null,
     members: hello.members ?? null,
-    ...LAST_RELEASE_FLAGS.hello,
     probe: hello.probe,
     to: hello.to ?? null,
     software: hello.software,

@@ -109,28 +109,3 @@ test.each([
     expect(health.conditions()[0]?.message ?? 'none').toMatch(expected);
   },
 );
-
-test.each([
-  [1, 'earlier', /^the leader n1 runs lockd earlier at cluster level 1, .* lockd transfer-leader n2$/],
-  [1, 'own', /^none$/],
-  [3, 'earlier', /^none$/],
-])(
-  'at level %i, a follower of a leader of its %s version reports whether it can serve',
-  (level, software, expected) => {
-    const health = new Health({
-      driver: {
-        condition: () => 'serving',
-        conditionReason: () => undefined,
-        status: () => ({ leader: 'n1', configuration }),
-      },
-      transport: {
-        dialingWrongAddress: () => [],
-        copies: () => [],
-        refusals: () => [],
-        versionOf: () => ({ software }),
-      },
-      ...{ ...quiet(), table: { level }, configuration: { name: 'n2' }, software: { software: 'own' } },
-    } as unknown as ConstructorParameters<typeof Health>[0]);
-    expect(health.conditions()[0]?.message ?? 'none').toMatch(expected);
-  },
-);

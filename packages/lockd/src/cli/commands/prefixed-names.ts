@@ -42,27 +42,17 @@ export async function prefixedNames(name: string, settings: Settings, isDenied =
   return (separated.length > 0 ? separated : [...found]).map(originalName).sort();
 }
 
-/** A node that is too old for a search ignores it, and returns an array of locks. */
 async function* candidates(query: Query, contains: string): AsyncGenerator<readonly { readonly name: string }[]> {
   const search = { contains, order: 'name' } as const;
   let locks: readonly NameInfo[] = [];
   for (let page = 0; page < MAX_PAGES; page++) {
     const after = locks.at(-1)?.name ?? null;
-    const result = await query<LockSearchResult | NameInfo[]>((id) => [
-      'list',
-      id,
-      '',
-      LIMITS.maxRowsPerList,
-      after,
-      search,
-    ]);
-    locks = Array.isArray(result) ? result : result.locks;
+    ({ locks } = await query<LockSearchResult>((id) => ['list', id, '', LIMITS.maxRowsPerList, after, search]));
     yield locks;
     if (locks.length < LIMITS.maxRowsPerList) break;
   }
   const limit = LIMITS.maxRowsPerReport;
-  yield (await query<Partial<SchedulePage>>((id) => ['list', id, '', 0, null, null, { ...search, limit }])).schedules ??
-    [];
+  yield (await query<SchedulePage>((id) => ['list', id, '', 0, null, null, { ...search, limit }])).schedules;
   yield (await query<TopReport>((id) => ['top', id, '', 'wait', limit])).names;
 }
 
