@@ -100,7 +100,7 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'rollout stalled',
     'upgrade rolled back',
     'rollback refused',
-    'finish-upgrade repeated',
+    'fault before the level was committed',
     'repeated restore found its cluster',
     'cluster replaced',
   ],

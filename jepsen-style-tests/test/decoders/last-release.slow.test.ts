@@ -26,6 +26,10 @@ function copied(from: service.LockTable, to: service.LockTable): service.LockTab
   return to;
 }
 
+test('`LAST_RELEASE_LEVEL` is the highest level of the last release', () => {
+  expect(service.LAST_RELEASE_LEVEL).toBe(released.LATEST_LEVEL);
+});
+
 describe('odd input', () => {
   test('valid and corrupted log commands decode as in the last release', async () => {
     await fc.assert(

@@ -29,7 +29,7 @@ test.for([
   [2, 'upgrade rolled back'],
   [3, 'rollback refused'],
 ] as const)(
-  'simulated embedded instances raise their level only with finish-upgrade, and keep their locks (seed %d: %s)',
+  'simulated embedded instances raise their level once all members support it, and keep their locks (seed %d: %s)',
   { timeout: 240_000 },
   async ([seed, situation]) => {
     const faults = ['upgrade from an earlier level', 'one of three down for a while'];

@@ -1,8 +1,7 @@
 import { connect } from '@lockd/client';
 import type { Release } from '@lockd/testkit';
 import { LOCKD_BIN, WAIT_MS, waitFor } from '@lockd/testkit';
-import { askAdmin } from '@lockd/testkit/raw-client';
-import { BASE_LEVEL, LATEST_LEVEL } from 'lockd/service';
+import { BASE_LEVEL, LAST_RELEASE_LEVEL } from 'lockd/service';
 import { expect } from 'vitest';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { LockFixtures } from './lock-fixtures.ts';
@@ -13,7 +12,7 @@ const LOAD = { clients: 2, workers: 4, names: 3 };
 
 /**
  * Upgrades a cluster from `release`, rolls it back and upgrades it again, under load from the old and the new SDK.
- * The cluster begins at the lowest level that serves, and is rolled back at the latest one.
+ * The cluster begins at the lowest level that serves, and is rolled back after that has risen.
  */
 export async function checkRollingUpgrade(release: Release): Promise<void> {
   await withRealCluster(
@@ -23,8 +22,9 @@ export async function checkRollingUpgrade(release: Release): Promise<void> {
         await LockLoad.start(endpoints, LOAD),
         await LockLoad.start(endpoints, { ...LOAD, connect: released.connect }),
       ];
+      const current = await connect({ endpoints, sessionTtl: '60s' });
       const keepers = [
-        await LockFixtures.take(await connect({ endpoints, sessionTtl: '60s' }), 'today'),
+        await LockFixtures.take(current, 'today'),
         await LockFixtures.take(await released.connect({ endpoints, sessionTtl: '60s' }), 'released'),
       ];
       const checkProgress = async (): Promise<void> => {
@@ -38,7 +38,7 @@ export async function checkRollingUpgrade(release: Release): Promise<void> {
       await checkProgress();
       pinLevel(cluster, {});
       await roll(cluster, LOCKD_BIN, checkProgress);
-      await finishUpgrade(cluster);
+      await expect.poll(async () => (await current.status()).level).toBe(LAST_RELEASE_LEVEL);
       for (const bin of [release.bin, LOCKD_BIN]) await roll(cluster, bin, checkProgress);
       for (const load of loads) {
         await load.stop();
@@ -67,13 +67,4 @@ async function roll(cluster: Cluster, bin: string, afterEach: () => Promise<void
     expect(await cluster.waitForHealth(WAIT_MS), `${node.spec.name} is back`).toBe(true);
     await afterEach();
   }
-}
-
-async function finishUpgrade(cluster: Cluster): Promise<void> {
-  const [url] = cluster.names.map((name) => cluster.clientUrl(name));
-  const answer = await waitFor(async () => {
-    const reply = await askAdmin(url as string, 'finish-upgrade');
-    return reply?.ok === true ? reply : undefined;
-  }, WAIT_MS);
-  expect(answer?.['level']).toBe(LATEST_LEVEL);
 }

@@ -35,7 +35,7 @@ export { openPodController } from './embed/worker-thread/pod/pod-platform.ts';
 export { chainFrom, explain } from './explain/lock-text.ts';
 export { decodeCommand } from './lock-table/commands/command.ts';
 export { COMMAND, type Command, MODE, OP, OPCODE, OPTION, SESSION_COMMAND } from './lock-table/commands/definitions.ts';
-export { BASE_LEVEL, LATEST_LEVEL } from './lock-table/commands/levels.ts';
+export { BASE_LEVEL, LAST_RELEASE_LEVEL, LATEST_LEVEL } from './lock-table/commands/levels.ts';
 export { LockTable } from './lock-table/lock-table.ts';
 export type { KeyedAnswer, TableSink } from './lock-table/state/sink.ts';
 export { TableState } from './lock-table/state/state.ts';

@@ -132,24 +132,20 @@ export class Operator {
     return false;
   }
 
-  /** Sends `finish-upgrade` to a random instance, and then runs `meanwhile`. Resolves to undefined without an answer. */
-  async finishUpgrade(meanwhile?: () => Promise<void>): Promise<AdminAnswer | undefined> {
+  /** Sends `finish-upgrade` to a random instance. Resolves to undefined without an answer. */
+  async finishUpgrade(): Promise<AdminAnswer | undefined> {
     const fleet = this.#fleet;
     const { world, trace, internet } = fleet.context;
     const host = `op${++this.#runs}`;
     const process = new SimulatedProcess(host, world, { originMs: 0, ratePpm: 0 });
     const pod = fleet.chance.pick(fleet.pods);
     let answer: AdminAnswer | undefined;
-    let isSent = false;
     const node = `${pod.host}:${PORT}`;
     const link: RawLink = new RawLink(world, internet, process, { host, node }, (message) => {
       if (message[TYPE] === 'result') answer = message[REPLY.result.value] as AdminAnswer;
       if (message[TYPE] !== 'welcome') return;
       link.send(['admin', 1, 'finish-upgrade', {}]);
-      isSent = true;
     });
-    await world.run(world.nowUs + 1000 * ANSWER_MS, () => isSent || link.isClosed);
-    await meanwhile?.();
     await fleet.within(ANSWER_MS, () => answer !== undefined || link.isClosed || !pod.isAlive);
     trace.event(world.nowUs, host, 'has run lockd finish-upgrade', () => `at ${pod.host}: ${JSON.stringify(answer)}`);
     process.die();

@@ -7,7 +7,7 @@ import type { Pod } from './pod.ts';
 
 const EARLIER_LEVEL = LATEST_LEVEL - 1;
 const MAX_FAULT_MS = 3000;
-const MAX_ATTEMPTS = 12;
+const MAX_RISE_MS = 25_000;
 
 /**
  * Beginnings in which the earlier version creates the cluster. They end before the workloads start, whose schedules
@@ -25,28 +25,21 @@ export const UPGRADE_BEGINNINGS: Readonly<Record<string, (fleet: Fleet) => Promi
     const { anchor } = witness;
     expectThat(levelOf(fleet) === EARLIER_LEVEL, 'a new cluster has the level of its instances');
 
-    let isRequested = false;
     context.judge.onLevelRaised = (members) => {
       const earlier = fleet.pods.find(
         ({ level, volume }) => level < LATEST_LEVEL && members.includes(volume.record?.name as NodeId),
       );
       if (earlier !== undefined) context.judge.fail('levels', `the level rises, but ${earlier.host} is not upgraded`);
-      if (!isRequested) context.judge.fail('levels', 'the level rises without lockd finish-upgrade');
     };
     if (chance.oneIn(2)) {
-      await deploy(fleet, LATEST_LEVEL, chance.between(1, count));
+      await deploy(fleet, LATEST_LEVEL, chance.between(1, count - 1));
       await deploy(fleet, EARLIER_LEVEL, count);
       context.counters.add('upgrade rolled back');
     }
     await deploy(fleet, LATEST_LEVEL, count - 1);
-    isRequested = true;
     const early = await fleet.operator.finishUpgrade();
     expectThat(early?.ok !== true, 'finish-upgrade waits for every member');
     if (early?.ok === false && early.reason === 'not-upgraded') context.counters.add('finish-upgrade refused');
-    isRequested = false;
-    await deploy(fleet, LATEST_LEVEL, 1);
-    await fleet.pass(2000);
-    isRequested = true;
     await finishUnderFaults(fleet);
     context.judge.onLevelRaised = undefined;
     if (chance.oneIn(2)) await rollBackTooLate(fleet);
@@ -95,22 +88,20 @@ async function strike(fleet: Fleet, pod: Pod): Promise<void> {
   else context.internet.mendAll();
 }
 
-/** Runs `lockd finish-upgrade` with a fault around its entry, and repeats it until it succeeds. */
+/** Upgrades the last instance, with a fault around the entry that raises the level. */
 async function finishUnderFaults(fleet: Fleet): Promise<void> {
-  const { chance, operator, world } = fleet;
-  let answer = await operator.finishUpgrade(async () => {
-    await world.run(world.nowUs + chance.below(chance.pick([3000, 15_000])));
-    const leader = fleet.pods.find(({ leads }) => leads);
-    await strike(fleet, leader !== undefined && chance.oneIn(2) ? leader : chance.pick(fleet.pods));
-  });
-  for (let attempt = 1; answer?.ok !== true; attempt++) {
-    expectThat(attempt < MAX_ATTEMPTS, 'a repeated finish-upgrade succeeds');
-    fleet.context.counters.add('finish-upgrade repeated');
-    await fleet.pass(1500);
-    answer = await operator.finishUpgrade();
-  }
-  expectThat(answer['level'] === LATEST_LEVEL && levelOf(fleet) === LATEST_LEVEL, 'finish-upgrade raises the level');
-  await fleet.until('every node to have the new level', 25_000, () =>
+  const { chance, world } = fleet;
+  const last = chance.pick(fleet.pods.filter(({ level }) => level < LATEST_LEVEL));
+  last.kill();
+  fleet.start({ volume: last.volume });
+  const isWritten = ({ controller }: Pod): boolean => controller?.service?.driver.formatInUse() === LATEST_LEVEL;
+  for (const untilUs = world.nowUs + MAX_RISE_MS * 1000; !fleet.pods.some(isWritten); await fleet.pass(1))
+    expectThat(world.nowUs < untilUs, 'the leader raises the level by itself');
+  await world.run(world.nowUs + chance.below(chance.pick([1000, 15_000])));
+  if (levelOf(fleet) !== LATEST_LEVEL) fleet.context.counters.add('fault before the level was committed');
+  const leader = fleet.pods.find(({ leads }) => leads);
+  await strike(fleet, leader !== undefined && chance.oneIn(2) ? leader : chance.pick(fleet.pods));
+  await fleet.until('every node to have the new level', MAX_RISE_MS, () =>
     fleet.pods.every(({ thread }) => thread?.table?.level === LATEST_LEVEL),
   );
   await fleet.heal();

@@ -1,4 +1,5 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
+import { LAST_RELEASE_LEVEL } from '../lock-table/commands/levels.ts';
 import { ASK_LEADER, type Cluster, type Operation, refused, type Step } from './admin-operation.ts';
 
 /** The operation of `lockd finish-upgrade`: raises the cluster level to the highest that all members support. */
@@ -25,7 +26,7 @@ export class FinishUpgrade implements Operation {
 
   #done(level: number): AdminAnswer {
     const warning = 'the application can no longer be rolled back to a release with an earlier version of lockd';
-    return { ok: true, level, ...(this.#cluster.isInstance === true ? { warning } : undefined) };
+    return { ok: true, level, ...(this.#cluster.isInstance === true && level > LAST_RELEASE_LEVEL && { warning }) };
   }
 
   timeoutAnswer(): AdminAnswer {

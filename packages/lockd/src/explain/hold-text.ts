@@ -31,5 +31,5 @@ export function endingText({ cause, isKeyExpiry, isCrash, isOtherNameStolen }: P
 export function missingLossesText(level: number | undefined): string | undefined {
   return level === undefined || level >= 4
     ? undefined
-    : 'Until lockd finish-upgrade has run, a loss that the client has reported, such as an expired maxHold, is recorded as a release.';
+    : 'Until the cluster has reached level 4, a loss that the client has reported, such as an expired maxHold, is recorded as a release.';
 }

@@ -11,7 +11,7 @@ export interface NodeVersion {
   readonly sinceMs: number;
   /**
    * Whether the node runs inside an application. The application may be rolled back to an earlier release, so the
-   * cluster level is then raised only when an operator asks for it.
+   * cluster level then rises above that release's only when an operator asks for it.
    */
   readonly isEmbedded: boolean;
   /** Bytes of heap that the node allows the lock table to use. */

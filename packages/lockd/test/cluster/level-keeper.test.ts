@@ -3,16 +3,18 @@ import { describe, expect, test } from 'vitest';
 import type { Cluster } from '../../src/cluster/admin-operation.ts';
 import { FinishUpgrade } from '../../src/cluster/finish-upgrade.ts';
 import { LevelKeeper } from '../../src/cluster/level-keeper.ts';
-import { BASE_LEVEL, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { BASE_LEVEL, LAST_RELEASE_LEVEL, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { NodeVersion } from '../../src/peers/node-version.ts';
 import { silentLogger } from '../../src/support/log.ts';
 import { TableFixture } from '../lock-table/table-fixture.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
 const DAY_MS = 24 * 3600 * 1000;
+const UNRELEASED_LEVEL = LAST_RELEASE_LEVEL + 1;
 
 interface Setup {
   readonly level: number;
+  readonly supports?: number;
   readonly isUsed?: boolean;
   readonly voters?: readonly string[];
   /** Overrides the version of the other members. Null if they are disconnected. */
@@ -20,9 +22,9 @@ interface Setup {
 }
 
 /** The leader n1, which has just been upgraded. */
-function leaderOf({ level, isUsed = true, voters = ['n1', 'n2'], others = {} }: Setup) {
+function leaderOf({ level, supports = LATEST_LEVEL, isUsed = true, voters = ['n1', 'n2'], others = {} }: Setup) {
   const clock = new FakeClock();
-  const own = { software: 'test', level: LATEST_LEVEL, sinceMs: clock.wallMs(), isEmbedded: false };
+  const own = { software: 'test', level: supports, sinceMs: clock.wallMs(), isEmbedded: false };
   const fixture = new TableFixture(undefined, level);
   if (isUsed) fixture.open('a');
   const { table } = fixture;
@@ -69,7 +71,7 @@ test.each([1, 2])('a used cluster of level %i rises to the base level at once, e
 });
 
 test('a leader proposes a level once in each term', () => {
-  const { raft, after } = leaderOf({ level: 1 });
+  const { raft, after } = leaderOf({ level: 1, others: null });
   expect([after(0), after(0)]).toEqual([[BASE_LEVEL], [BASE_LEVEL]]);
   raft.term++;
   expect(after(1000)).toEqual([BASE_LEVEL, BASE_LEVEL]);
@@ -80,7 +82,7 @@ describe('a new cluster', () => {
     expect(leaderOf({ level: 1, isUsed: false, others: { level } }).after(0)).toEqual([level]);
   });
 
-  test('waits for a missing member, which may be of the last release', () => {
+  test('waits for a missing member, which may support only a lower level', () => {
     const { own, peers, after } = leaderOf({ level: 1, isUsed: false, others: null });
     expect([after(0), after(1999)]).toEqual([[], []]);
     peers.version = { ...own, level: BASE_LEVEL };
@@ -94,13 +96,21 @@ describe('a new cluster', () => {
 });
 
 describe('an upgraded cluster', () => {
-  test.each([true, false])('rises a day after its last member was upgraded (used: %s)', (isUsed) => {
-    const setup = { level: BASE_LEVEL, isUsed, others: { laterMs: 1000 } };
-    expect([leaderOf(setup).after(DAY_MS + 999), leaderOf(setup).after(DAY_MS + 1000)]).toEqual([[], [LATEST_LEVEL]]);
+  test.each([true, false])('rises at once to the level of the last release (embedded: %s)', (isEmbedded) => {
+    for (const supports of [LAST_RELEASE_LEVEL, UNRELEASED_LEVEL])
+      expect(leaderOf({ level: BASE_LEVEL, supports, others: { isEmbedded } }).after(0)).toEqual([LAST_RELEASE_LEVEL]);
   });
 
-  test.each([{ isEmbedded: true }, { level: BASE_LEVEL }, null])('does not rise beside the member %j', (others) => {
+  test.each([{ level: BASE_LEVEL }, null])('does not rise beside the member %j', (others) => {
     expect(leaderOf({ level: BASE_LEVEL, others }).after(2 * DAY_MS)).toEqual([]);
+  });
+
+  test('rises above the last release a day after its last member was upgraded, unless that is embedded', () => {
+    const after = (ms: number, isEmbedded = false): number[] =>
+      leaderOf({ level: LAST_RELEASE_LEVEL, supports: UNRELEASED_LEVEL, others: { laterMs: 1000, isEmbedded } }).after(
+        ms,
+      );
+    expect([after(DAY_MS + 999), after(DAY_MS + 1000), after(2 * DAY_MS, true)]).toEqual([[], [UNRELEASED_LEVEL], []]);
   });
 
   test.each([
@@ -115,7 +125,7 @@ describe('an upgraded cluster', () => {
 
   test('proposes the level once while that entry is uncommitted, and finish-upgrade waits for it', () => {
     const { table, command, after } = leaderOf({ level: BASE_LEVEL });
-    after(DAY_MS);
+    after(0);
     expect([command.step(), after(1000)]).toEqual([undefined, [LATEST_LEVEL]]);
     table.raiseLevel(LATEST_LEVEL, table.index + 1, 1);
     expect(command.step()).toEqual({ ok: true, level: LATEST_LEVEL });

@@ -25,7 +25,7 @@ describe('the cluster level', () => {
     await until('the latest level', () => levels(nodes).every((level) => level === LATEST_LEVEL) || undefined);
   });
 
-  test('--cluster-level pins the feature level, finish-upgrade raises it, and a node that is still pinned is then refused', {
+  test('--cluster-level pins the level, which rises when the last pin is gone, and a node that is still pinned is then refused', {
     tags: 'thorough',
   }, async () => {
     cluster = await TestNodes.start(3, { clusterLevel: BASE_LEVEL });
@@ -44,12 +44,12 @@ describe('the cluster level', () => {
     });
     expect(levels(nodes)).toEqual([BASE_LEVEL, BASE_LEVEL, BASE_LEVEL]);
 
+    const witness = await RawClient.connect(nodes.nodes.get('n1')!.clientUrl);
     await nodes.stopNode('n3');
     await nodes.startNode('n3', { clusterLevel: LATEST_LEVEL });
-    await until('everybody is there', async () => {
-      const answer = await askAdmin((await nodes.leader()).clientUrl, 'finish-upgrade');
-      return (answer.ok && answer['level'] === LATEST_LEVEL) || undefined;
-    });
+    // The SDK of the last release needs this message.
+    expect(await witness.next('level')).toEqual(['level', LATEST_LEVEL]);
+    witness.close();
     await until('the level', () => levels(nodes).every((level) => level === LATEST_LEVEL) || undefined);
 
     await nodes.stopNode('n3');

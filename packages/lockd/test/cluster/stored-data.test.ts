@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { readSource } from '../../src/backup/recovery-source.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { LAST_RELEASE_LEVEL, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { askAdmin } from '../support/ask-admin.ts';
 import { archivesIn, expectLocks, expectLocksInTable, expectRecords, unpack } from '../support/kept-state.ts';
 import { withOnlyNode } from '../support/only-node.ts';
@@ -10,12 +10,13 @@ import { withOnlyNode } from '../support/only-node.ts';
 const KEPT = new URL('data/', import.meta.url);
 
 test.for(archivesIn(KEPT))(
-  'the data directory %s opens with all its locks and records, also after lockd finish-upgrade and a restart',
+  'the data directory %s opens with all its locks and records, also after the rise of its level and a restart',
   async (file) => {
     const kept = unpack(new URL(file, KEPT));
     await withOnlyNode(join(kept.folder, 'n1'), async (client, node) => {
       await expectLocks(client, kept);
       await expectRecords(client, kept);
+      await expect.poll(() => node.status().level).toBe(LAST_RELEASE_LEVEL);
       expect(await askAdmin(node.clientUrl, 'finish-upgrade')).toMatchObject({ ok: true, level: LATEST_LEVEL });
     });
     await withOnlyNode(join(kept.folder, 'n1'), async (client, node) => {

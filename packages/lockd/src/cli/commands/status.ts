@@ -1,7 +1,7 @@
 import { printable, withoutSecrets } from '@lockd/client/portable';
 import { conditionText, sharedConditions } from '../../explain/conditions.ts';
 import { describeSlowness } from '../../explain/slowness.ts';
-import { FIRST_LEVEL, LATEST_LEVEL } from '../../lock-table/commands/levels.ts';
+import { FIRST_LEVEL, LAST_RELEASE_LEVEL, LATEST_LEVEL } from '../../lock-table/commands/levels.ts';
 import { QUORUM_LOSS_REMEDY } from '../../node/remedies.ts';
 import { realClock } from '../../support/clock.ts';
 import { latencyText } from '../../support/duration-text.ts';
@@ -178,16 +178,18 @@ export function describeUpgrade(nodes: readonly StatusRow[], leader: string | nu
     return `An upgrade is not finished. The version of ${listOf(running)} is not known: try again.`;
   if (missing.length > 0)
     return `An upgrade is not finished, because ${listOf(missing)} cannot be reached. Start it. If it is permanently lost, remove it with lockd member remove.`;
+  if (latest <= LAST_RELEASE_LEVEL) return undefined;
   return 'All members are upgraded. You can roll back to the earlier version until a day after the last member was upgraded, or until you run lockd finish-upgrade.';
 }
 
 /**
- * Recommends `lockd finish-upgrade` once all embedded instances are upgraded, because they never raise the cluster
- * level automatically.
+ * Recommends `lockd finish-upgrade` once all embedded instances are upgraded, because they never rise above
+ * `LAST_RELEASE_LEVEL` automatically.
  */
 function describeInstanceUpgrade(nodes: readonly StatusRow[]): string | undefined {
   const current = Math.max(0, ...nodes.filter(({ role }) => role === 'leader').map(({ level }) => level ?? 0));
-  return current > 0 && nodes.every(({ reachable, latestLevel }) => !reachable || (latestLevel ?? 0) > current)
+  const automatic = Math.max(current, LAST_RELEASE_LEVEL);
+  return current > 0 && nodes.every(({ reachable, latestLevel }) => !reachable || (latestLevel ?? 0) > automatic)
     ? 'All instances are upgraded. When you no longer need to roll the application back, run lockd finish-upgrade.'
     : undefined;
 }

@@ -36,7 +36,7 @@ test('lockd history --lost lists the losses of all locks without a name, and of 
 });
 
 test.each([
-  [3, expect.stringContaining('Until lockd finish-upgrade has run')],
+  [3, expect.stringContaining('Until the cluster has reached level 4')],
   [4, ''],
 ])('lockd history --lost says whether losses can be missing at level %i', async (clusterLevel, stderr) => {
   const nodes = await TestNodes.start(1, { clusterLevel });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { StatusRow } from '../../../src/cli/client/cluster-status.ts';
 import { describeUpgrade } from '../../../src/cli/commands/status.ts';
-import { LATEST_LEVEL } from '../../../src/lock-table/commands/levels.ts';
+import { LAST_RELEASE_LEVEL, LATEST_LEVEL } from '../../../src/lock-table/commands/levels.ts';
 import { VERSION } from '../../../src/support/version.ts';
 
 const SILENT = { reachable: false, version: null, level: null, latestLevel: null };
@@ -28,7 +28,13 @@ describe('the upgrade note of lockd status', () => {
   test('during an upgrade, lockd status lists outdated or unreachable members, and finally suggests lockd finish-upgrade', () => {
     expect(described(LATER, EARLIER, EARLIER)).toMatch(/n2, n3 run an earlier version/);
     expect(described(LATER, LATER, SILENT)).toMatch(/n3 cannot be reached.*lockd member remove/);
-    expect(described(LATER, LATER, LATER)).toMatch(/lockd finish-upgrade/);
+    const newest = { ...LATER, latestLevel: LAST_RELEASE_LEVEL + 1 };
+    expect(described(newest, newest, newest)).toMatch(/lockd finish-upgrade/);
+  });
+
+  test('lockd status suggests nothing for a level that the leader raises at once', () => {
+    const member = { ...LATER, latestLevel: LAST_RELEASE_LEVEL };
+    expect(described(member, member, member)).toBeUndefined();
   });
 
   test('during an upgrade, lockd status does not suggest removing an unreachable member that other members are connected to', () => {
