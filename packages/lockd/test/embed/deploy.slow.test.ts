@@ -1,15 +1,17 @@
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect, type LockClient } from '@lockd/client';
-import { LAST_RELEASE, LockdProcess, neighbouringPorts, Release, until, within } from '@lockd/testkit';
+import { jsonLines, LAST_RELEASE, LockdProcess, neighbouringPorts, Release, until, within } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { InstanceStatus } from '../../src/index.ts';
+import { BASE_LEVEL, LAST_RELEASE_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { VERSION } from '../../src/support/version.ts';
 import { type DnsServer, startDnsServer } from '../support/dns-server.ts';
 import { startWorker, type Worker } from '../support/embed-worker.ts';
+import { unpack } from '../support/kept-state.ts';
 
 const NAME = 'shop.test';
 const SECRET = 's'.repeat(32);
@@ -321,6 +323,54 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
       await expectVersion(version);
     }
     await expectHeld();
+  });
+
+  test('three busy instances go from the last release to this one and back, repeat no job, and issue no lower fencing token', async () => {
+    const release = new Release();
+    onTestFinished(() => release.remove());
+    const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
+    const journal = join(directory, 'journal');
+    const entries = () => (existsSync(journal) ? jsonLines(readFileSync(journal, 'utf8')) : []);
+    const valuesOf = (field: string) => entries().flatMap((entry) => entry[field] ?? []);
+    const boot = async (options: StartOptions): Promise<Pod> => {
+      const pod = await start(options);
+      await expectReady(pod);
+      await pod.call('startWork', journal);
+      const jobs = valuesOf('job').length;
+      await until('new jobs', () => valuesOf('job').length > jobs + 20);
+      await until('a lock', () => entries().some(({ pid, token }) => pid === pod.child.pid && token !== undefined));
+      return pod;
+    };
+    // The last release leaves an embedded cluster at its level, so this build has to raise it under load.
+    const { folder } = unpack(new URL('data/member/1.0.0-rc.1.tar.gz', import.meta.url));
+    const pods = [
+      await boot({ ...released, dataDir: join(folder, 'data') }),
+      await boot(released),
+      await boot(released),
+    ];
+    const expectAll = async (version: string, level: number): Promise<void> => {
+      await untilVoters(pods);
+      for (const pod of pods)
+        await expect.poll(async () => (await statusOf(pod)).node).toMatchObject({ version, level });
+    };
+    await expectAll(LAST_RELEASE.version, BASE_LEVEL);
+    for (const [version, options] of [
+      [VERSION, {}],
+      [LAST_RELEASE.version, released],
+    ] as const) {
+      for (const [at, pod] of pods.entries()) {
+        await pod.call('stopWork');
+        await close(pod);
+        unpublish(pod.host);
+        pods[at] = await boot({ ...options, dataDir: pod.dataDir });
+        await untilVoters(pods);
+      }
+      await expectAll(version, LAST_RELEASE_LEVEL);
+    }
+    await Promise.all(pods.map((pod) => pod.call('stopWork')));
+    const [jobs, tokens] = [valuesOf('job'), valuesOf('token') as number[]];
+    expect(jobs).toEqual(jobs.map((_, at) => `${at}`));
+    expect(tokens.filter((token, at) => token <= (tokens[at - 1] ?? 0))).toEqual([]);
   });
 
   test('a deploy from the last release to minVoters: 3 and back keeps a lock, and in between any two of three instances grant', {

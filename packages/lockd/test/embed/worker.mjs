@@ -1,5 +1,5 @@
 // A process that calls embed(). Its arguments are the module of `lockd` and the options. Its parent sends it commands.
-import { existsSync, writeFileSync, writeSync } from 'node:fs';
+import { appendFileSync, existsSync, writeFileSync, writeSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 
 const [lockd, options] = process.argv.slice(2);
@@ -17,6 +17,22 @@ const locks = await embed({ ...JSON.parse(options), log }).catch(async (error) =
   process.exit(1);
 });
 const held = new Map();
+let isWorking = false;
+let working;
+
+/** Every process walks the same jobs from the first, so a lost record shows as a repeated line. */
+async function work(journal) {
+  const note = (entry) => appendFileSync(journal, `${JSON.stringify({ ...entry, pid: process.pid })}\n`);
+  const repeat = async (step) => {
+    // oxlint-disable-next-line no-unmodified-loop-condition -- `stopWork` changes it
+    for (let number = 0; isWorking; number++) await step(`${number}`);
+  };
+  const wait = '2m';
+  await Promise.all([
+    repeat((key) => locks.once('job', { key, keep: '1h', wait }, () => note({ job: key }))),
+    repeat(() => locks.withLock('journal', { wait }, ({ token }) => note({ token }))),
+  ]);
+}
 
 const commands = {
   settled: () => locks.cluster.settled(),
@@ -31,6 +47,15 @@ const commands = {
   fillLog: () => Promise.all(Array.from({ length: 500 }, (_, at) => commands.cycle(`${at}`.padEnd(500, 'x')))),
   release: (name) => held.get(name).release(),
   once: async (name) => (await locks.once(name, { key: name, keep: '1h' }, () => {})).ran,
+  /** A failed call ends the process. */
+  startWork(journal) {
+    isWorking = true;
+    working = work(journal);
+  },
+  stopWork() {
+    isWorking = false;
+    return working;
+  },
   async lose(name) {
     await locks.keyed.acquire(name, { lease: '1s' });
     await locks.withLock(name, () => {});
