@@ -110,6 +110,12 @@ export const PRIVATE_HOOKS: readonly { readonly hook: string; readonly source: s
     source: 'packages/client/src/fencing/errors.ts',
     check: 'packages/client/test/fencing/sql-fence.test.ts',
   },
+  // The method with which pg fails a cursor or a stream
+  {
+    hook: 'handleError',
+    source: 'packages/client/src/fencing/pg-pool.ts',
+    check: 'packages/client/test/fencing/libraries.slow.test.ts',
+  },
   // The Lua scripts of `redlock` and similar libraries
   {
     hook: 'redlock',

@@ -37,6 +37,7 @@ export const full = [
 
   // Tests with other products.
   'examples/inventory/test/postgresql.test.ts',
+  'jepsen-style-tests/test/acceptance/galera.slow.test.ts',
   'packages/client/test/fencing/libraries.slow.test.ts',
   'packages/lockd/test/embed/kubernetes/api-server.slow.test.ts',
   'packages/lockd/test/embed/kubernetes/manifests.slow.test.ts',

@@ -88,6 +88,24 @@ function prisma(provider, options, adapter) {
   };
 }
 
+function prisma8(pool) {
+  const { defineContract, postgres15, postgresDriver } = require('@prisma/orm-postgres/contract-builder');
+  const contract = defineContract({ requiredCapabilities: [...postgres15, ...postgresDriver] });
+  const db = require('@prisma/orm-postgres/runtime').default({ contract, pg: pool, verifyContractSignature: false });
+  // The only rows that the tests read are the bank's accounts.
+  const ownQueryOn = (tx) => (text) => {
+    const raw = tx.raw.sql(Object.assign([text], { raw: [text] }));
+    if (!text.startsWith('SELECT')) return tx.execute(raw.affectedCount().build());
+    return tx.query(raw.returnsRow({ id: 'pg/int4@1', balance: 'pg/int4@1' }).build());
+  };
+  return {
+    // Like Prisma 7's `timeout` above, but the guide needs no condition for this one.
+    transaction: (body) => db.transaction((tx) => body({ tx, ownQuery: ownQueryOn(tx) }), { timeout: 500 }),
+    outside: { tx: db },
+    close: () => pool.end(),
+  };
+}
+
 export const librariesWith = (prismaOptions) => ({
   postgresql: {
     pg(place) {
@@ -98,8 +116,9 @@ export const librariesWith = (prismaOptions) => ({
       const db = postgresJs(place);
       return { transaction: (body) => db.begin((tx) => body({ tx })), outside: { tx: db }, close: () => db.end() };
     },
-    Prisma: (place) =>
+    'Prisma 7': (place) =>
       prisma('postgresql', prismaOptions, new (require('@prisma/adapter-pg').PrismaPg)(pgOptions(place))),
+    'Prisma 8': (place) => prisma8(pgPool(place)),
     Knex: (place) => knex('pg', pgOptions(place)),
     Kysely: (place) => kysely('PostgresDialect', { pool: pgPool(place) }),
     TypeORM: (place) => typeorm({ type: 'postgres', host: place, username: 'postgres', database: 'postgres' }),
@@ -112,7 +131,7 @@ export const librariesWith = (prismaOptions) => ({
       const pool = require('mysql2/promise').createPool(mysqlOptions(place));
       return driver(pool, () => pool.getConnection());
     },
-    Prisma: (place) =>
+    'Prisma 7': (place) =>
       prisma('mysql', prismaOptions, new (require('@prisma/adapter-mariadb').PrismaMariaDb)(mysqlOptions(place))),
     Knex: (place) => knex('mysql2', mysqlOptions(place)),
     Kysely: (place) => kysely('MysqlDialect', { pool: require('mysql2').createPool(mysqlOptions(place)) }),
@@ -124,9 +143,10 @@ export const librariesWith = (prismaOptions) => ({
   sqlite: {
     'better-sqlite3'(place) {
       const db = betterSqlite(place);
-      return { transaction: async (body) => db.transaction(() => body({ db }))(), close: () => db.close() };
+      const transaction = async (body) => db.transaction(() => body({ db }))();
+      return { transaction, outside: { db }, close: () => db.close() };
     },
-    Prisma: (place) =>
+    'Prisma 7': (place) =>
       prisma(
         'sqlite',
         prismaOptions,

@@ -71,9 +71,14 @@ export function guideQuery(library: string, dialect: string, variables: Variable
   return evaluate(`${snippetWith('const template')}\nreturn ${lineFor(library, dialect)}`, variables) as GuideQuery;
 }
 
-/** The options that the guide demands for Prisma's `$transaction`, if any. */
+/** Runs the application's own statements. Prisma 8's line declares the guard's columns, so it has `ownQuery` for that. */
+export function ownQuery(library: string, dialect: string, variables: Variables): GuideQuery {
+  return (variables['ownQuery'] as GuideQuery | undefined) ?? guideQuery(library, dialect, variables);
+}
+
+/** The options that the guide demands for Prisma 7's `$transaction`, if any. */
 function prismaOptions(): unknown {
-  return evaluate(`return ${/^\| Prisma \|.*`(\{ timeout: .+? \})`/m.exec(PAGES)?.[1] ?? ''}`, {});
+  return evaluate(`return ${/^\| Prisma 7 \|.*`(\{ timeout: .+? \})`/m.exec(PAGES)?.[1] ?? ''}`, {});
 }
 
 /** The drivers of SQLite need a compiler, and a minute more. */

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { chownSync, existsSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 
@@ -45,20 +45,22 @@ export function installedServers(): readonly ServerProgram[] {
   });
 }
 
-/** Starts a server with an empty database of its own. It listens on no port, and anybody who can open its socket is its administrator. */
-export async function startServer({ name, path }: ServerProgram): Promise<DatabaseServer> {
+/**
+ * Starts a server with an empty database of its own. It listens on no port, and anybody who can open its socket is its
+ * administrator. `flags` are added to its command line.
+ */
+export async function startServer(
+  { name, path }: ServerProgram,
+  flags: readonly string[] = [],
+): Promise<DatabaseServer> {
   const options = inNewFolder();
   const folder = options.cwd;
   const data = join(folder, 'data');
-  const prepare = (program: string, args: readonly string[]): void => {
-    const { status, stderr, error } = spawnSync(program, args, { ...options, encoding: 'utf8', timeout: 60_000 });
-    if (status !== 0) throw new Error(`${program} failed: ${error?.message ?? stderr}`);
-  };
 
   let socket = folder;
   let args: readonly string[];
   if (name === 'PostgreSQL') {
-    prepare(join(path, '../initdb'), [
+    prepare(options, join(path, '../initdb'), [
       '-D',
       data,
       '-U',
@@ -70,13 +72,13 @@ export async function startServer({ name, path }: ServerProgram): Promise<Databa
       '--locale=C',
       '--no-sync',
     ]);
-    args = ['-D', data, '-k', folder, '-F', '-c', 'listen_addresses=', '-c', 'deadlock_timeout=50ms'];
+    args = postgresqlArguments(folder);
   } else {
     socket = join(folder, 'socket');
     const place = ['--no-defaults', `--datadir=${data}`];
     // With --skip-grant-tables, MariaDB starts from an empty directory.
-    if (name === 'MySQL') prepare(path, [...place, '--initialize-insecure']);
-    else prepare('mkdir', [data]);
+    if (name === 'MySQL') prepare(options, path, [...place, '--initialize-insecure']);
+    else prepare(options, 'mkdir', ['-p', join(data, 'mysql')]);
     args = [
       ...place,
       '--skip-grant-tables',
@@ -86,12 +88,32 @@ export async function startServer({ name, path }: ServerProgram): Promise<Databa
     ];
   }
   // SIGQUIT stops all of PostgreSQL's processes at once. A clean shutdown is unnecessary, because the data is deleted.
-  return { socket, stop: await serve(path, args, options, name === 'PostgreSQL' ? 'SIGQUIT' : 'SIGKILL') };
+  const signal = name === 'PostgreSQL' ? 'SIGQUIT' : 'SIGKILL';
+  return { socket, stop: await serve(path, [...args, ...flags], options, signal) };
 }
 
-export function installedPgBouncer(): string | undefined {
+function postgresqlArguments(folder: string): readonly string[] {
+  return ['-D', join(folder, 'data'), '-k', folder, '-F', '-c', 'listen_addresses=', '-c', 'deadlock_timeout=50ms'];
+}
+
+/** Starts a copy of the PostgreSQL server at `primary`, which applies each of its commits `lagMs` late. */
+export async function startStandby({ path }: ServerProgram, primary: string, lagMs: number): Promise<DatabaseServer> {
+  const options = inNewFolder();
+  const source = ['-h', primary, '-U', 'postgres', '--checkpoint=fast'];
+  prepare(options, join(realpathSync(path), '../pg_basebackup'), [
+    ...source,
+    '-D',
+    'data',
+    '--no-sync',
+    '--write-recovery-conf',
+  ]);
+  const args = [...postgresqlArguments(options.cwd), '-c', `recovery_min_apply_delay=${lagMs}`];
+  return { socket: options.cwd, stop: await serve(path, args, options, 'SIGQUIT') };
+}
+
+export function installedProxy(file: 'pgbouncer' | 'pgpool'): string | undefined {
   return programFolders()
-    .map((folder) => join(folder, 'pgbouncer'))
+    .map((folder) => join(folder, file))
     .find(existsSync);
 }
 
@@ -115,6 +137,44 @@ export async function startPgBouncer(path: string, socket: string): Promise<Data
   return { socket: folder, stop: await serve(path, ['settings.ini'], options, 'SIGKILL') };
 }
 
+/**
+ * Starts Pgpool-II in front of two sockets. It has its default routing, unless `settings` change that, but its weights
+ * send every read that it may balance to the standby.
+ */
+export async function startPgpool(
+  path: string,
+  primary: string,
+  standby: string,
+  settings: Readonly<Record<string, string | number>> = {},
+): Promise<DatabaseServer> {
+  const options = inNewFolder();
+  const folder = options.cwd;
+  // Versions after 4.3 have renamed two of these, and each ignores the names that it does not know.
+  const folders = ['socket_dir', 'unix_socket_directories', 'pcp_socket_dir', 'logdir', 'work_dir'];
+  const all = {
+    ...Object.fromEntries(folders.map((name) => [name, folder])),
+    pid_file_name: join(folder, 'pid'),
+    listen_addresses: '',
+    pcp_listen_addresses: '',
+    port: 5432,
+    pool_passwd: '',
+    sr_check_user: 'postgres',
+    backend_clustering_mode: 'streaming_replication',
+    backend_hostname0: primary,
+    backend_port0: 5432,
+    backend_weight0: 0,
+    backend_hostname1: standby,
+    backend_port1: 5432,
+    backend_weight1: 1,
+    ...settings,
+  };
+  const lines = Object.entries(all).map(([name, value]) => `${name} = '${value}'\n`);
+  writeFileSync(join(folder, 'pgpool.conf'), lines.join(''));
+  writeFileSync(join(folder, 'pcp.conf'), '');
+  // After SIGKILL, its child processes would stay.
+  return { socket: folder, stop: await serve(path, ['-n', '-f', 'pgpool.conf', '-F', 'pcp.conf'], options, 'SIGINT') };
+}
+
 interface ServerOptions {
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
@@ -128,6 +188,11 @@ function inNewFolder(): ServerOptions {
   return { ...nobody, cwd: folder, env: { ...process.env, LC_ALL: 'C' } };
 }
 
+function prepare(options: ServerOptions, program: string, args: readonly string[]): void {
+  const { status, stderr, error } = spawnSync(program, args, { ...options, encoding: 'utf8', timeout: 60_000 });
+  if (status !== 0) throw new Error(`${program} failed: ${error?.message ?? stderr}`);
+}
+
 /** Resolves, once the server is ready, to a function that stops it with `signal` and removes its folder. */
 async function serve(
   path: string,
@@ -136,7 +201,7 @@ async function serve(
   signal: NodeJS.Signals,
 ): Promise<() => Promise<void>> {
   const server = spawn(path, args, { ...options, stdio: ['ignore', 'ignore', 'pipe'] });
-  const kill = (): boolean => server.kill('SIGKILL');
+  const kill = (): boolean => server.kill(signal);
   process.once('exit', kill);
   const stop = async (): Promise<void> => {
     process.off('exit', kill);
@@ -162,7 +227,7 @@ function ready(server: ChildProcess): Promise<void> {
     const timer = setTimeout(() => reject(new Error(`the server is not ready after a minute:\n${log}`)), 60_000);
     server.stderr?.setEncoding('utf8').on('data', (text: string) => {
       log = (log + text).slice(-4000);
-      if (!/ready (to accept|for) connections|process up/.test(log)) return;
+      if (!/ready (to accept|for) (read.only )?connections|process up|successfully started/.test(log)) return;
       clearTimeout(timer);
       resolve();
     });

@@ -36,11 +36,29 @@ test('fence.guard() rejects if it cannot check its transaction', async () => {
   await expect(sqlFence('postgresql').guard(lock, async () => results.shift() ?? failing(lost)())).rejects.toBe(lost);
 });
 
+test.each<SqlDialect>(['postgresql', 'mysql', 'sqlite'])(
+  'in %s, fence.guard() is refused as outside a transaction if its query returns false',
+  (dialect) => {
+    expect(() => sqlFence(dialect).guard(lock, () => false)).toThrow('"seat:12" ran outside a transaction');
+  },
+);
+
+test("fence.guard() refuses a transaction of TiDB whose snapshot is older than the guard's wait", async () => {
+  const guardAt = (level: string) =>
+    sqlFence('mysql').guard(lock, async (sql) => {
+      const column = /\/\*T! , @@transaction_isolation AS (\w+) \*\//.exec(sql)?.[1];
+      return column === undefined ? [{}] : [[{ token: '7', [column]: level }]];
+    });
+  await guardAt('READ-COMMITTED');
+  await expect(guardAt('REPEATABLE-READ')).rejects.toThrow("transaction_isolation = 'READ-COMMITTED'");
+});
+
 describe('retryable database errors', () => {
   test.each<[string, object]>([
     ['pg: serialization failure', { code: '40001' }],
     ['pg: ended while idle in a transaction', { code: '25P03' }],
     ['mysql2: deadlock', { code: 'ER_LOCK_DEADLOCK', errno: 1213 }],
+    ['TiDB: write conflict', { errno: 9007 }],
     ['better-sqlite3', { code: 'SQLITE_BUSY_SNAPSHOT' }],
     ['node:sqlite', { code: 'ERR_SQLITE_ERROR', errcode: 517 }],
     ['Drizzle', { cause: { code: '40P01' } }],
@@ -89,8 +107,8 @@ describe('invalid arguments are rejected before any query', () => {
     expect(guard).toThrow(expect.objectContaining({ code: 'LOCKD_INVALID' }));
   });
 
-  test('sqlFence() rejects `requireTransaction` for MySQL, or if it is not a boolean', () => {
-    expect(() => sqlFence('mysql', { requireTransaction: true })).toThrow('needs PostgreSQL');
+  test('sqlFence() rejects `requireTransaction` for SQLite, or if it is not a boolean', () => {
+    expect(() => sqlFence('sqlite', { requireTransaction: true })).toThrow('return false outside a transaction');
     expect(() => sqlFence('postgresql', { requireTransaction: 'no' as never })).toThrow('true or false');
   });
 

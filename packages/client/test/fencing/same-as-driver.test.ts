@@ -10,7 +10,7 @@ import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Database, openDatabase, rowsOf, SERVERS, type Session } from './databases.ts';
 
-/** `one` is an SQL expression. The texts of several lines are those that `fence.transaction` cannot tell from a commit. */
+/** `one` is an SQL expression. `fence.transaction` cannot tell an END after a comment from a commit. */
 const TEXTS = {
   insert: (id: number, one: string) => `INSERT INTO sales VALUES (${id}, ${one})`,
   update: (id: number, one: string) => `UPDATE sales SET count = count + ${one} WHERE id = ${id}`,
@@ -77,7 +77,7 @@ const statements = fc.record({
   write: fc.option(fc.constantFrom(...(Object.keys(WRITES) as (keyof typeof WRITES)[])), { freq: 2, nil: undefined }),
   kind: fc.constantFrom(...(Object.keys(TEXTS) as (keyof typeof TEXTS)[]), 'deadlock'),
   id: fc.nat(3),
-  one: fc.constantFrom('1', 'CASE\n  WHEN true THEN 1\nEND'),
+  one: fc.constantFrom('1', 'CASE WHEN true THEN 1 /* one */ END'),
   isPrepared: fc.boolean(),
   hasCallback: fc.boolean(),
   /** The number of async functions between the statement and its step, as in a query builder. */
@@ -137,6 +137,8 @@ describe.each(SERVERS)('in %s', { tags: 'thorough' }, (name) => {
   /** Holds seat 1 and waits for seat 0, which the function holds. */
   let rival: Session;
   let pools: (pg.Pool | mysql.Pool)[];
+  /** Whether a deadlock that `fence.transaction` can see has ended MySQL's transaction, also after the function. */
+  let hasDeadlocked = false;
 
   beforeAll(async () => {
     database = await openDatabase(name);
@@ -201,6 +203,7 @@ describe.each(SERVERS)('in %s', { tags: 'thorough' }, (name) => {
         sent.then(note, (error: DriverError) => {
           note({ code: error.code, message: error.message });
           if (error.code === 'ER_LOCK_DEADLOCK') deadlock = error;
+          hasDeadlocked ||= deadlock !== undefined && !hasCallback;
         }),
       );
       return through(form.layers ?? 0, sent);
@@ -277,6 +280,7 @@ describe.each(SERVERS)('in %s', { tags: 'thorough' }, (name) => {
     await admin.query('DELETE FROM notes');
     await admin.query('INSERT INTO sales VALUES (0, 0)');
     await admin.query('UPDATE seats SET taken = 0 WHERE id = 0');
+    hasDeadlocked = false;
     const trace: unknown[] = [];
     const started: Promise<unknown>[] = [];
     const pool = pools[Number(program.isPipelined)] as pg.Pool | mysql.Pool;
@@ -294,7 +298,10 @@ describe.each(SERVERS)('in %s', { tags: 'thorough' }, (name) => {
     await fc.assert(
       fc.property(programs, async (program) => {
         const expected = await observe(program, plainly);
-        expect(await observe(program, fenced)).toEqual(expected);
+        const actual = await observe(program, fenced);
+        // A conflict that keeps the fencing token from being stored replaces the function's error.
+        const outcome = hasDeadlocked ? { code: 'ER_LOCK_DEADLOCK', isRetryable: true } : expected.outcome;
+        expect(actual).toEqual({ ...expected, outcome });
         endings.push(expected.outcome);
       }),
       { numRuns: Number(process.env['FC_RUNS'] ?? 300) },

@@ -7,9 +7,9 @@ type Dialect = 'postgresql' | 'mysql';
 
 const IN_TRANSACTION_WITH_AUTOCOMMIT = 3;
 
-/** A connection that counts its statements. No statement of the application changes a row. */
+/** A connection that records its statements. No statement of the application changes a row. */
 class Connection extends EventEmitter {
-  sent = 0;
+  readonly sent: string[] = [];
   readonly #dialect: Dialect;
 
   constructor(dialect: Dialect) {
@@ -18,10 +18,11 @@ class Connection extends EventEmitter {
   }
 
   async query(query: string | { readonly sql: string }): Promise<unknown> {
-    this.sent += 1;
+    const sql = typeof query === 'string' ? query : query.sql;
+    this.sent.push(sql);
     const rows = [{ token: '7', txid: '1' }];
-    if (this.#dialect === 'postgresql') return (query as string).startsWith('BEGIN;') ? [{}, { rows }, {}] : { rows };
-    if (typeof query !== 'string' && query.sql.endsWith('FOR UPDATE')) return [rows, [{}]];
+    if (this.#dialect === 'postgresql') return { command: sql.split(' ')[0], rows };
+    if (sql.endsWith('FOR UPDATE')) return [rows, [{}]];
     return [{ serverStatus: IN_TRANSACTION_WITH_AUTOCOMMIT, affectedRows: 0, warningStatus: 0, info: '' }, undefined];
   }
 
@@ -36,16 +37,75 @@ class Connection extends EventEmitter {
   release(): void {}
 }
 
-async function statementsOf(dialect: Dialect, lock: FencedLock, fn: (db: Connection) => unknown): Promise<number> {
+const DECLINED = new Error('declined');
+
+async function textsOf(dialect: Dialect, lock: FencedLock, fn: (db: Connection) => unknown): Promise<string[]> {
   const connection = new Connection(dialect);
   const borrow = async (): Promise<Connection> => connection;
-  await sqlFence(dialect).transaction({ totalCount: 0, connect: borrow, getConnection: borrow }, lock, fn);
+  await sqlFence(dialect)
+    .transaction({ totalCount: 0, connect: borrow, getConnection: borrow }, lock, fn)
+    .catch((error: unknown) => expect(error).toBe(DECLINED));
   return connection.sent;
 }
 
+async function statementsOf(...args: Parameters<typeof textsOf>): Promise<number> {
+  return (await textsOf(...args)).length;
+}
+
+const seat = { name: 'seat', token: 7 };
+const decline = (): Promise<never> => Promise.reject(DECLINED);
+const undo = (db: Connection): Promise<unknown> => db.query('ROLLBACK TO own');
+
+test.each<Dialect>(['postgresql', 'mysql'])(
+  'in %s, each text has one statement, because routers classify a text by its first one',
+  async (dialect) => {
+    const lock = { name: 'a;b', names: ['a;b', 'c'], token: 7 };
+    const texts = await Promise.all([undo, decline].map((fn) => textsOf(dialect, lock, fn)));
+    expect(texts.flat()).toContain('ROLLBACK TO SAVEPOINT lockd_fence');
+    expect(texts.flat().filter((text) => text.includes(';'))).toEqual([]);
+  },
+);
+
+test('in postgresql, a throw adds one statement, and so does each return to a savepoint', async () => {
+  expect(await statementsOf('postgresql', seat, decline)).toBe(4 + 1);
+  expect(await statementsOf('postgresql', seat, (db) => undo(db).then(() => undo(db)))).toBe(4 + 2 + 2);
+});
+
+describe('pg gets the next statement', () => {
+  async function isSentAtOnceAfter(sql: string): Promise<boolean> {
+    let isSent = false;
+    await textsOf('postgresql', seat, (db) => {
+      const both = [db.query(sql), db.query('SELECT 2')];
+      isSent = db.sent.includes('SELECT 2');
+      return Promise.all(both);
+    });
+    return isSent;
+  }
+
+  test.each([
+    'rollback to a',
+    '\n\tabort',
+    'SELECT 1;commit',
+    '/* a /* nested */ comment */ end',
+    '-- a comment\r\n-- and another\rbegin',
+    '-- \u2028\nstart transaction',
+    "prepare transaction 'a'",
+  ])('only after the result of %j', async (sql) => {
+    expect(await isSentAtOnceAfter(sql)).toBe(false);
+  });
+
+  test.each([
+    'SAVEPOINT a',
+    "UPDATE jobs SET state = 'abort',\nstart = CASE\nWHEN true THEN 1\nEND",
+    'SELECT 1; ending',
+  ])('at once after %j, so that a pipeline stays one round trip', async (sql) => {
+    expect(await isSentAtOnceAfter(sql)).toBe(true);
+  });
+});
+
 test.each<[Dialect, string, number[]]>([
-  ['postgresql', '', [2, 2, 2]],
-  ['postgresql', 'shop:', [2, 2, 2]],
+  ['postgresql', '', [4, 4, 4]],
+  ['postgresql', 'shop:', [4, 4, 4]],
   ['mysql', '', [10, 28, 208]],
   ['mysql', 'shop:', [10, 28, 208]],
 ])(
@@ -72,7 +132,7 @@ describe('in every form of a call to mysql2', () => {
   ];
   const countsAfter = async (sql: string): Promise<Set<number>> => {
     const counts = FORMS.map((send) =>
-      statementsOf('mysql', { name: 'seat', token: 7 }, async (db) => {
+      statementsOf('mysql', seat, async (db) => {
         await send(db, sql);
         await db.query('DO 1');
         await db.query('DO 2');

@@ -41,7 +41,7 @@ describe('the checkout from a pool of pg', () => {
     Object.assign(new EventEmitter(), {
       release: ignore,
       query: async (sql: string) =>
-        sql.startsWith('BEGIN') ? [{}, { rows: [{ token: '7', txid: '1' }] }, {}] : Promise.reject(lost),
+        /^(BEGIN|WITH)/.test(sql) ? { rows: [{ token: '7', txid: '1' }] } : Promise.reject(lost),
     });
   const run = (pool: object) => sqlFence('postgresql').transaction(pool as never, lock, ignore);
 
@@ -137,6 +137,10 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     ['a failed statement', sending(add(1))],
     ['a savepoint of its own', sending('SAVEPOINT a', add(2))],
     ['a statement that still runs', (db) => void db.query(add(2)).catch(ignore)],
+    [
+      'statements that are queued behind a return to a savepoint',
+      (db) => ['SAVEPOINT a', 'ROLLBACK TO a', add(2)].map((sql) => db.query(sql).catch(ignore)),
+    ],
     ['a ROLLBACK', sending('ROLLBACK')],
     ['a new transaction', sending('ROLLBACK AND CHAIN', add(2))],
     ['a lost connection', sending(isPg ? 'SELECT pg_terminate_backend(pg_backend_pid())' : 'KILL connection_id()')],
@@ -190,6 +194,35 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
       expect(await sales()).toEqual([2]);
       await other.query('DELETE FROM sales');
     }
+  });
+
+  /** Runs `fn` on a connection that sends `replace(sql)` in place of each text. */
+  function runReplacing(replace: (sql: string) => string, fn: (db: Connection) => unknown): Promise<unknown> {
+    const borrow = async () => {
+      const own = await (isPg ? (pool as pg.Pool).connect() : (pool as mysql.Pool).getConnection());
+      const query = (sql: unknown, values: unknown) =>
+        Reflect.apply(own.query, own, [typeof sql === 'string' ? replace(sql) : sql, values]);
+      return new Proxy(own, { get: (_, key) => (key === 'query' ? query : Reflect.get(own, key)) });
+    };
+    return fence.transaction<Connection, unknown>({ totalCount: 0, connect: borrow, getConnection: borrow }, lock, fn);
+  }
+
+  const DEADLOCK = isPg
+    ? 'DO $$ BEGIN RAISE deadlock_detected; END $$'
+    : "SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213";
+
+  test.each([
+    'ROLLBACK TO SAVEPOINT lockd_fence',
+    'COMMIT',
+    ...(isPg ? [] : ['SET SESSION TRANSACTION READ ONLY', 'DO 0']),
+  ])('if the function throws, and %s fails with a conflict, it rejects with that conflict', async (failing) => {
+    const result = runReplacing(
+      (sql) => (sql === failing ? DEADLOCK : sql),
+      (db) =>
+        sending(add(1), ...(failing === 'DO 0' ? [add(1)] : []))(db).then(() => Promise.reject(new Error('not found'))),
+    );
+    await expect(result).rejects.toMatchObject({ code: isPg ? '40P01' : 'ER_LOCK_DEADLOCK' });
+    expect([await result.catch(isRetryable), await sales()]).toEqual([true, []]);
   });
 
   test('a caught duplicate key commits the rest only if the database has kept it', async () => {
@@ -300,13 +333,10 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     'after the function has committed, %s is not retryable',
     async (fault) => {
       const { cut, relayed } = await openRelayed();
-      const deadlock = isPg
-        ? 'DO $$ BEGIN RAISE deadlock_detected; END $$'
-        : "SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213";
       const verdict = await relayed(async (db) => {
         for (const sql of [add(1), 'COMMIT AND CHAIN']) await db.query(sql);
         if (fault === 'a lost connection') await cut(db);
-        await db.query(deadlock);
+        await db.query(DEADLOCK);
       }).catch(isRetryable);
       expect([verdict, await sales()]).toEqual([false, [1]]);
     },
@@ -331,7 +361,7 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     await other.query('BEGIN');
     await other.query(take(0));
     await db
-      .query('SELECT CASE WHEN taken > 0 THEN 1\nEND FROM seats WHERE id = 0 FOR UPDATE NOWAIT')
+      .query('SELECT CASE WHEN taken > 0 THEN 1 /**/ END FROM seats WHERE id = 0 FOR UPDATE NOWAIT')
       .finally(() => other.query('ROLLBACK'));
   }
 
@@ -407,6 +437,97 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
         await expect(fence.guard({ name: each, token: 1 }, other.query)).rejects.toBeInstanceOf(StaleToken);
     });
 
+    describe.each<[string, pg.PoolConfig]>([
+      ['a pool', {}],
+      ['a pool in pipeline mode', { pipeline: true }],
+      [
+        'a pool whose connections report no transaction status',
+        {
+          Client: class extends pg.Client {
+            override getTransactionStatus = undefined as never;
+          },
+        },
+      ],
+    ])('on %s', (_, settings) => {
+      function runOwn<Value>(fn: (db: pg.PoolClient) => Value | Promise<Value>): Promise<Value> {
+        const own = new pg.Pool({ host: database.place, user: 'postgres', ...settings });
+        onTestFinished(() => own.end());
+        return fence.transaction(own, lock, fn);
+      }
+
+      test.each([
+        [['ROLLBACK', add(2)]],
+        [['ROLLBACK AND CHAIN', add(2), 'COMMIT']],
+        [['SELECT 1 / 0', 'COMMIT', add(2)]],
+        [['ROLLBACK; SELECT 1 / 0', add(2)]],
+        [['ROLLBACK; BEGIN; SAVEPOINT a; SELECT 1 / 0', 'ROLLBACK TO a', add(2), 'COMMIT']],
+        [['BEGIN', add(2), 'COMMIT']],
+        [['start transaction', add(2), 'COMMIT']],
+      ])('nothing of %j commits, whether the function awaits each statement or queues them', async (statements) => {
+        const all = [add(1), ...statements];
+        const queuing = (db: Connection) => Promise.allSettled(all.map((sql) => db.query(sql)));
+        const submitting = (db: pg.PoolClient) =>
+          Promise.all(all.map((sql) => new Promise((done) => db.query(new pg.Query(sql, done)))));
+        // A pg.Query does not show its command tag, and the server ignores a second BEGIN.
+        const forms = /^(BEGIN|start)/.test(statements[0] as string) ? [] : [submitting];
+        for (const fn of [sending(...all), queuing, ...forms]) {
+          await expect(runOwn<unknown>(fn)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+          expect(await sales()).toEqual([]);
+        }
+      });
+
+      test('statements behind a return to a savepoint keep their order and values, and commit unawaited', async () => {
+        const order: unknown[] = [];
+        await runOwn((db) => {
+          const reused = { text: 'INSERT INTO sales VALUES ($1)', values: [0] };
+          for (const [index, step] of ['SAVEPOINT a', 1, 'ROLLBACK TO a', 2, 3].entries()) {
+            if (typeof step === 'number') reused.values.fill(step);
+            void db.query(typeof step === 'number' ? reused : step).then(() => order.push(index));
+          }
+        });
+        expect([order, await sales()]).toEqual([
+          [0, 1, 2, 3, 4],
+          [2, 3],
+        ]);
+      });
+
+      test('a return to a savepoint works after SET TRANSACTION READ ONLY', async () => {
+        await runOwn(async (db) => {
+          for (const sql of [add(1), 'SET TRANSACTION READ ONLY', 'SAVEPOINT a', 'ROLLBACK TO a']) await db.query(sql);
+          await expect(db.query('SHOW transaction_read_only')).resolves.toMatchObject({
+            rows: [{ transaction_read_only: 'on' }],
+          });
+        });
+        expect(await sales()).toEqual([1]);
+      });
+    });
+
+    test('a connection that is cut in place of the check after a return to a savepoint is retryable', async () => {
+      const { relay, relayed } = await openRelayed();
+      const verdict = await relayed(async (db) => {
+        await db.query('SAVEPOINT a');
+        void relay.cutAt((request) => request.includes('txid_current'));
+        await Promise.all([db.query('ROLLBACK TO a'), db.query(add(1))]);
+      }).catch(isRetryable);
+      expect([verdict, await sales()]).toEqual([true, []]);
+    });
+
+    test('if the check after a ROLLBACK fails, no further statement is sent', async () => {
+      const replace = (sql: string) => (sql.startsWith('SELECT CAST(NULL') ? 'SELECT 1 / 0' : sql);
+      await expect(runReplacing(replace, sending('ROLLBACK', add(1)))).rejects.toMatchObject({ code: '22012' });
+      expect(await sales()).toEqual([]);
+    });
+
+    test('if the function throws, and the return to the savepoint fails, no COMMIT follows', async () => {
+      const result = runReplacing(
+        // Unlike an error of the server, one of the driver leaves the transaction able to commit.
+        (sql) => (sql.startsWith('ROLLBACK TO') ? (null as never) : sql),
+        (db) => db.query(add(1)).then(() => Promise.reject(new Error('declined'))),
+      );
+      await expect(result).rejects.toThrow('declined');
+      expect(await sales()).toEqual([]);
+    });
+
     test('a failed pg.Query with a callback does not count as an open cursor', async () => {
       const warnings = recordWarnings();
       await fence.transaction(pool as pg.Pool, lock, async (db) => {
@@ -418,10 +539,9 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     });
 
     test('a caught deadlock is retryable, unless a part of the work is committed', async () => {
-      const deadlock = 'DO $$ BEGIN RAISE deadlock_detected; END $$';
       const after = (first: string) =>
         run(async (db) => {
-          for (const sql of [first, deadlock, add(2)]) await db.query(sql).catch(ignore);
+          for (const sql of [first, DEADLOCK, add(2)]) await db.query(sql).catch(ignore);
         }).catch(isRetryable);
       expect([await after(add(1)), await after('COMMIT AND CHAIN')]).toEqual([true, false]);
     });
@@ -534,7 +654,8 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
       await db.query(add(1));
       await db.query(first).catch(({ code }) => expect(code).toBe('ER_BAD_FIELD_ERROR'));
       // While the first transaction is open, the next holder would wait.
-      if (first !== 'SELECT 1') await fence.guard({ ...own, token: 2 }, other.query);
+      if (first !== 'SELECT 1')
+        await sqlFence('mysql', { requireTransaction: false }).guard({ ...own, token: 2 }, other.query);
       for (const sql of later) await db.query(sql).catch(({ code }) => errors.push(code));
     });
     await expect(result).rejects.toMatchObject({ code: 'LOCKD_INVALID', outcome: 'unknown' });
@@ -758,6 +879,21 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     const error = await withDeadlock(fn);
     expect(error).toMatchObject({ code: 'LOCKD_INVALID', outcome: 'not-applied', cause: { errno: 1213 } });
     expect([isRetryable(error), await sales()]).toEqual([true, []]);
+  });
+
+  test('if the function catches a deadlock and throws another error, it rejects with the deadlock', async () => {
+    await other.query('BEGIN');
+    await other.query('UPDATE seats SET taken = taken + 1 WHERE id > 1');
+    let blocked: unknown;
+    const result = run(async (db) => {
+      await db.query(take(0));
+      blocked = other.query(take(0));
+      await db.query(take(2)).catch(ignore);
+      throw new Error('not found');
+    });
+    await expect(result).rejects.toMatchObject({ errno: 1213 });
+    await blocked;
+    await other.query('ROLLBACK');
   });
 
   test('no write commits after a deadlock that a procedure or the callback connection has caught', async () => {

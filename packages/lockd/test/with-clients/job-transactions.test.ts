@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events';
 import type { LockClient } from '@lockd/client';
 import { sqlFence } from '@lockd/client/fencing';
 import { describe, expect, test } from 'vitest';
-import { id, ignore, like, start } from './each-fixture.ts';
+import { id, ignore, start } from './each-fixture.ts';
 import { setUp } from './schedule-fixture.ts';
 
 interface Connection {
@@ -15,10 +15,13 @@ const lock = { name: 'accounts', token: 7 };
 const rows = [{ token: '7', txid: '1' }];
 const IN_TRANSACTION = 1;
 const WRITE = 'UPDATE accounts SET balance = 0';
-const REFUSED = { code: 'LOCKD_INVALID', message: expect.stringContaining('may only read from a transaction') };
+const REFUSED = {
+  code: 'LOCKD_INVALID',
+  message: expect.stringContaining('cannot use a transaction that began outside it'),
+};
 
 describe.each([
-  ['postgresql', (sql: string) => (sql.startsWith('BEGIN') ? [{}, { rows }, {}] : { rows })],
+  ['postgresql', () => ({ rows })],
   [
     'mysql',
     (sql: string) => (sql.startsWith('SELECT') ? [rows, [{}]] : [{ serverStatus: IN_TRANSACTION, affectedRows: 1 }]),
@@ -29,7 +32,7 @@ describe.each([
   const borrow = async () => Object.assign(new EventEmitter(), { query, release: ignore });
   const pool = { totalCount: 0, connect: borrow, getConnection: borrow };
   const transaction = (work: Work) => sqlFence(dialect).transaction(pool, lock, work);
-  const once = (locks: LockClient, body: () => unknown) => locks.once('event', { key: 'a' }, body);
+  const once = (locks: LockClient, body: () => unknown) => locks.once('event', { key: 'a', keep: '1d' }, body);
 
   async function outcomeOf(program: (locks: LockClient) => Promise<unknown>) {
     const { cluster, a, warnings } = await setUp();
@@ -43,7 +46,8 @@ describe.each([
     ['under a lock', (locks) => locks.withLock('x', () => transaction((db) => once(locks, () => db.query(WRITE))))],
     [
       'in another job',
-      (locks) => locks.once('x', { key: 'a' }, () => transaction((db) => once(locks, () => db.query(WRITE)))),
+      (locks) =>
+        locks.once('x', { key: 'a', keep: '1d' }, () => transaction((db) => once(locks, () => db.query(WRITE)))),
     ],
     ['around another one', (locks) => transaction((db) => transaction(() => once(locks, () => db.query(WRITE))))],
     [
@@ -77,32 +81,13 @@ describe.each([
   });
 
   test.each([
-    'SELECT 1;',
-    "/* a read */ -- of one row\n(select ';', 'into' FROM accounts FOR UPDATE)",
-    'WITH own AS (SELECT updated_at FROM accounts) SELECT * FROM own',
-    'SHOW timezone',
-    'COPY (SELECT 1) TO STDOUT',
+    'SELECT credit(7)',
+    'SELECT 1',
     dialect === 'mysql' ? { sql: 'SELECT 1' } : { text: 'SELECT 1' },
-  ])('lets a job read with %j, and warns that a function could write', async (sql) => {
-    expect(await outcomeOf((locks) => transaction((db) => once(locks, () => db.query(sql))))).toEqual({
-      records: 1,
-      warnings: like(/^LOCKD_INVALID the job "event" reads from a transaction that began outside it/),
-    });
-  });
-
-  test.each([
-    `SELECT 1; ${WRITE}`,
-    String.raw`SELECT 'it\'s'; CALL credit('a')`,
-    'SELECT 1 /*! ; CALL credit() */',
-    'SELECT 1 INTO archive',
-    `WITH changed AS (${WRITE}) SELECT 1`,
-    'WITH old AS (SELECT 1) DELETE FROM accounts',
-    'COPY accounts FROM STDIN',
-    'CALL credit()',
     { name: 'prepared earlier' },
   ])("refuses a job's statement %j", async (sql) => {
     const outcome = await outcomeOf((locks) => transaction((db) => once(locks, () => db.query(sql))));
-    expect(outcome).toMatchObject({ error: REFUSED, records: 0 });
+    expect(outcome).toMatchObject({ error: REFUSED, records: 0, warnings: [] });
   });
 
   test("refuses a job's access to `db.connection` only with mysql2, where it can send statements", async () => {
