@@ -15,7 +15,7 @@ export async function openStore(place) {
     await client.connect();
     const query = async (sql, values) => (await client.query(sql, values)).rows;
     // A process that freezes in the middle of a transaction must not block the others forever.
-    const begin = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5s'";
+    const begin = ['BEGIN', "SET LOCAL idle_in_transaction_session_timeout = '5s'"];
     return new Store('postgresql', query, () => client.end(), begin);
   }
   const db = new sqlite.Database(place);
@@ -32,7 +32,7 @@ class Store {
   #query;
   #begin;
 
-  constructor(dialect, query, close, begin = 'BEGIN') {
+  constructor(dialect, query, close, begin = ['BEGIN']) {
     this.#begin = begin;
     this.#fence = sqlFence(dialect);
     this.#query = query;
@@ -121,8 +121,9 @@ class Store {
   }
 
   async #transaction(lock, body) {
-    await this.#query(this.#begin);
     try {
+      // One statement in each text, because a router classifies a text by its first statement.
+      for (const sql of this.#begin) await this.#query(sql);
       if (lock !== undefined) await this.#fence.guard(lock, this.#query);
       const result = await body();
       await this.#query('COMMIT');
