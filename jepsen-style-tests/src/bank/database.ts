@@ -1,6 +1,12 @@
 /** A database server with the banks' tables, and the audit of its money. */
 import { sqlFence } from '@lockd/client/fencing';
-import { type DatabaseServer, type ServerProgram, startServer } from '@lockd/example-databases';
+import {
+  type DatabaseServer,
+  type ServerProgram,
+  startPgpool,
+  startServer,
+  startStandby,
+} from '@lockd/example-databases';
 import { requireLibrary, snippetWith } from '@lockd/example-databases/libraries';
 import { accountsOf, type Bank, type Dialect, type Receipt, rowsOf } from './bank.ts';
 
@@ -15,21 +21,37 @@ const TABLES = [
   'CREATE TABLE ledger (transfer varchar(40), source int, target int, amount int)',
 ];
 
+const LEVELS = ['READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE'];
+/** Longer than the time between two transfers. */
+const STANDBY_LAG_MS = 200;
+
 export class Database {
   readonly name: string;
   readonly dialect: Dialect;
-  readonly server: DatabaseServer;
+  /** Where the tellers connect. */
+  readonly socket: string;
+  /** The isolation levels that work there. */
+  readonly levels: readonly string[];
+  /** The primary comes first. */
+  readonly #servers: readonly DatabaseServer[];
   readonly #admin: Connection;
 
-  private constructor(name: string, dialect: Dialect, server: DatabaseServer, admin: Connection) {
-    this.name = name;
+  private constructor(name: string, dialect: Dialect, servers: readonly DatabaseServer[], admin: Connection) {
+    const hasStandby = servers.length > 1;
+    this.name = hasStandby ? 'Pgpool-II' : name;
     this.dialect = dialect;
-    this.server = server;
+    this.socket = (servers.at(-1) as DatabaseServer).socket;
+    // A standby refuses every statement if the default is SERIALIZABLE.
+    this.levels = hasStandby ? LEVELS.slice(0, -1) : LEVELS;
+    this.#servers = servers;
     this.#admin = admin;
   }
 
-  /** About half of the freezes exceed the server's timeout for idle transactions. */
-  static async start(program: ServerProgram): Promise<Database> {
+  /**
+   * About half of the freezes exceed the server's timeout for idle transactions. `pgpool` is the path of Pgpool-II, which
+   * then runs in front of the server and a lagging standby.
+   */
+  static async start(program: ServerProgram, pgpool?: string): Promise<Database> {
     const dialect = program.name === 'PostgreSQL' ? 'postgresql' : 'mysql';
     const server = await startServer(program);
     const admin: Connection = await (dialect === 'postgresql'
@@ -44,7 +66,26 @@ export class Database {
             'SET GLOBAL idle_transaction_timeout = 1, innodb_flush_log_at_trx_commit = 0',
           ];
     for (const sql of [...settings, sqlFence(dialect).createTable, ...TABLES]) await admin.query(sql);
-    return new Database(program.name, dialect, server, admin);
+    if (pgpool === undefined) return new Database(program.name, dialect, [server], admin);
+    const standby = await startStandby(program, server.socket, STANDBY_LAG_MS);
+    // Pgpool-II would otherwise detach a server that ends a session, and reuse sessions with an earlier isolation level.
+    const router = await startPgpool(pgpool, server.socket, standby.socket, {
+      num_init_children: 100,
+      failover_on_backend_error: 'off',
+      connection_cache: 'off',
+    });
+    return new Database(program.name, dialect, [server, standby, router], admin);
+  }
+
+  /** Whether Pgpool-II, if there is one, still sends a plain read to the standby. */
+  async isRoutingAsStarted(): Promise<boolean> {
+    if (this.#servers.length === 1) return true;
+    const client: Connection = await new (requireLibrary('pg').Client)({
+      host: this.socket,
+      user: 'postgres',
+    }).connect();
+    const [row] = rowsOf(await client.query('SHOW transaction_read_only').finally(() => client.end()));
+    return row?.['transaction_read_only'] === 'on';
   }
 
   async openAccounts(bank: Bank): Promise<void> {
@@ -80,6 +121,6 @@ export class Database {
 
   async stop(): Promise<void> {
     await this.#admin.end();
-    await this.server.stop();
+    for (const server of this.#servers.toReversed()) await server.stop();
   }
 }
