@@ -32,13 +32,15 @@ function refusalOf(options: EmbedOptions): string | undefined {
 
 test.each([
   [{ NODE_ENV: 'production' }, 7, true],
-  [{ NODE_ENV: 'production', CI: 'false' }, 7, true],
+  [{ NODE_ENV: 'production', CI: 'true' }, 7, true],
+  [{ NODE_ENV: 'production', NODE_TEST_CONTEXT: 'child-v8' }, 7, true],
+  [{ CI: 'true' }, 1, true],
   [{}, 1, true],
-  [{ NODE_ENV: 'staging' }, 1, true],
+  [{ NODE_ENV: 'prod' }, 7, true],
   [{}, 7, false],
   [{ NODE_ENV: 'test' }, 1, false],
   [{ NODE_ENV: 'development' }, 1, false],
-  [{ NODE_ENV: 'production', CI: 'true' }, 1, false],
+  [{ CI: 'true' }, 7, false],
 ])('a container without a volume, with %j, as process %i (refused: %s)', (variables, pid, isRefused) => {
   inContainer(variables, pid);
   expect(refusalOf(LOCAL) !== undefined).toBe(isRefused);
@@ -49,6 +51,13 @@ test('only setups that rely on their disk are refused, and `dataDir` confirms th
   expect(refusalOf({ ...LISTED, minVoters: 3 })).toMatch(/XDG_STATE_HOME.*remove `minVoters: 3`/);
   expect(refusalOf({ ...LISTED, autoInit: true })).not.toMatch(/minVoters/);
   expect([refusalOf(LISTED), refusalOf({ ...LOCAL, dataDir: state })]).toEqual([undefined, undefined]);
+});
+
+test('a container that may be for development is advised to set NODE_ENV, unlike one in production', () => {
+  inContainer({ NODE_ENV: 'local' });
+  expect(refusalOf(LOCAL)).toContain('set NODE_ENV to development or test');
+  vi.stubEnv('NODE_ENV', 'production');
+  expect(refusalOf(LOCAL)).not.toContain('NODE_ENV');
 });
 
 test('a link to a volume counts before the directory exists', () => {
