@@ -350,6 +350,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
   });
 
   test("under Kubernetes, embed() with peers: 'this-machine' requires an explicit dataDir, and then still warns about replicas", async () => {
+    vi.stubEnv('NODE_ENV', 'production');
     vi.stubEnv('KUBERNETES_SERVICE_HOST', 'set');
     await expect(embed({ dataDir: undefined })).rejects.toMatchObject({
       code: 'configuration',
@@ -364,8 +365,9 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     [['K_SERVICE'], 'run a standalone cluster, and call connect'],
     [['RENDER', 'KUBERNETES_SERVICE_HOST'], 'run a standalone cluster, and call connect'],
     [['ECS_CONTAINER_METADATA_URI_V4'], "use peers: 'dns:NAME'"],
-    [['KUBERNETES_SERVICE_HOST'], "use peers: 'kubernetes:SELECTOR'"],
+    [['KUBERNETES_SERVICE_HOST'], "use peers: 'dns:NAME'"],
   ])('with %j set, the refusal and the warning advise replicas to %s', (variables, remedy) => {
+    vi.stubEnv('NODE_ENV', 'production');
     for (const variable of variables) vi.stubEnv(variable, 'set');
     expect(() => refusePlatform(parseOptions({ peers: 'this-machine' }).settings)).toThrow(`For replicas, ${remedy}`);
     refusePlatform(parseOptions(options).settings);

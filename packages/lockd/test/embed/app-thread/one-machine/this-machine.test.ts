@@ -284,12 +284,14 @@ describe('mistakes', () => {
     [['WEBSITE_INSTANCE_ID'], [true, false]],
     [['CONTAINER_APP_REPLICA_NAME'], [true, false]],
     [['CLOUD_RUN_JOB'], [true, false]],
+    [['CLOUD_RUN_WORKER_POOL'], [true, false]],
     [['VERCEL_REGION'], [true, true]],
     [['AWS_LAMBDA_FUNCTION_NAME'], [true, true]],
     [['container'], [false, false]],
   ])('a platform with %j causes a warning (refused without and with `dataDir`: %j)', async (variables, refusals) => {
     const { start, warnings, dataDir } = await machine();
     vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
+    vi.stubEnv('NODE_ENV', 'production');
     for (const name of variables) vi.stubEnv(name, '1');
     const refuses = async (more: object) => refusePlatform(parseOptions({ peers: 'this-machine', ...more }).settings);
     const outcomes = await Promise.allSettled([refuses({}), refuses({ dataDir })]);
@@ -309,9 +311,23 @@ describe('mistakes', () => {
     expect(status.warnings).toEqual(warnings);
   });
 
+  test.each([
+    [{ NODE_ENV: 'test' }, /^none$/],
+    [{ NODE_TEST_CONTEXT: 'child-v8' }, /^none$/],
+    [{ CI: 'true' }, /In tests, set NODE_ENV=test/],
+    [{ NODE_ENV: 'development' }, /In tests, set NODE_ENV=test/],
+    [{ NODE_ENV: 'production', CI: 'true' }, /instead of embed\. Otherwise confirm/],
+  ])('a pod with %j gets the refusal %s', async (variables, refusal) => {
+    for (const [name, value] of Object.entries({ NODE_ENV: '', KUBERNETES_SERVICE_HOST: 'set', ...variables }))
+      vi.stubEnv(name, value);
+    const outcome = Promise.resolve(parseOptions({ peers: 'this-machine' }).settings).then(refusePlatform);
+    expect(await outcome.then(() => 'none', String)).toMatch(refusal);
+  });
+
   test("a platform's refusal names the default directory, and Vercel's development server is no platform", () => {
     stubContainer(undefined);
     const { settings } = parseOptions({ peers: 'this-machine' });
+    vi.stubEnv('NODE_ENV', 'development');
     vi.stubEnv('VERCEL_REGION', 'dev1');
     refusePlatform(settings);
     vi.stubEnv('RENDER', 'true');
