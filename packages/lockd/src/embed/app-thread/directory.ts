@@ -116,8 +116,13 @@ export function isDirectoryOf(dataDir: string, { token, clusterId }: LocalIdenti
 
 /** Replaces the stored cluster ID atomically, and returns the path of its file. Throws file system errors. */
 export function replaceClusterId(dataDir: string, clusterId: string): string {
-  const path = join(dataDir, FILES.clusterId);
-  writeWhole(path, clusterId, renameSync);
+  return replaceRecord(dataDir, FILES.clusterId, clusterId);
+}
+
+/** Replaces a file of `recordOnce` atomically, and returns its path. Throws file system errors. */
+export function replaceRecord(dataDir: string, name: string, value: string): string {
+  const path = join(dataDir, name);
+  writeWhole(path, value, renameSync);
   return path;
 }
 

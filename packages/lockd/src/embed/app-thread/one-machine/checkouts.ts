@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { printableJson, warnOnce } from '@lockd/client/portable';
 import { ConfigurationError } from '../../../config/config.ts';
 import type { Clock } from '../../../support/clock.ts';
+import { isDeployment } from '../node-env.ts';
 import type { InstanceSettings } from '../options.ts';
 import { currentPackage, type Package, workingTreeOf } from './packages.ts';
 
@@ -76,8 +77,7 @@ function whyNoDeploy(own: Checkout, other: Checkout): string | undefined {
   if (own.workingTree !== undefined && own.workingTree === other.workingTree) return undefined;
   if (areKnownToDiffer(own.environment, other.environment))
     return `NODE_ENV is ${own.environment} here, and ${other.environment} there`;
-  const isDeployed = ![undefined, 'development', 'test'].includes(own.environment);
-  if (!isDeployed && areKnownToDiffer(own.workingTree, other.workingTree))
+  if (!isDeployment(own.environment) && areKnownToDiffer(own.workingTree, other.workingTree))
     return 'the git working trees differ, and NODE_ENV is not production';
   return undefined;
 }

@@ -1,9 +1,17 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test, vi } from 'vitest';
+import url from 'node:url';
+import { describe, expect, test, vi } from 'vitest';
 import { refuseOtherProject } from '../../../../src/embed/app-thread/one-machine/project.ts';
 import { parseOptions } from '../../../../src/embed/app-thread/options.ts';
-import { including, processWarnings, stubContainer, temporaryDirectory, volumeAt } from '../../helpers.ts';
+import {
+  including,
+  processWarnings,
+  replaceBuiltin,
+  stubContainer,
+  temporaryDirectory,
+  volumeAt,
+} from '../../helpers.ts';
 
 function setUp() {
   stubContainer(undefined);
@@ -16,7 +24,14 @@ function setUp() {
     vi.spyOn(process, 'cwd').mockReturnValue(join(root, path));
     refuseOtherProject({ ...parseOptions({ peers: 'this-machine', ...options }).settings, dataDir }, prefix);
   };
-  return { root, dataDir, start };
+  const clone = (...paths: string[]): void => {
+    for (const path of paths) mkdirSync(join(root, path, '.git'), { recursive: true });
+  };
+  const refusalOf = (project: string): Promise<string> =>
+    Promise.resolve(project)
+      .then(start)
+      .then(() => 'none', String);
+  return { root, dataDir, start, clone, refusalOf };
 }
 
 test.each([[{}], [{ port: 7100 }]])(
@@ -26,7 +41,7 @@ test.each([[{}], [{ port: 7100 }]])(
     start('a shop', options);
     const record = readFileSync(join(dataDir, 'project'), 'utf8');
     expect(() => start('b blog')).toThrow(`of "shop" in ${join(root, 'a')}, so "blog"`);
-    expect(() => start('b blog')).toThrow(/`port: 7100`.*`port: 7110`.*begins without its records/);
+    expect(() => start('b blog')).toThrow(/`port: 7100`.*`port: \d{5}`.*begins without its records/);
     start('a shop');
     expect(readFileSync(join(dataDir, 'project'), 'utf8')).toBe(record);
   },
@@ -43,11 +58,99 @@ test.each([
   expect(() => start(project, options)).not.toThrow();
 });
 
+test('each refused project is offered a port of its own, and the same one each time', async () => {
+  const { start, refusalOf } = setUp();
+  start('a shop');
+  const offers = [];
+  for (const project of ['b blog', 'c blog', 'd blog', 'b blog'])
+    offers.push(/such as `port: (\d+)`/.exec(await refusalOf(project))?.[1]);
+  // Two of the temporary folders can get one port by chance.
+  expect(new Set(offers).size).toBeGreaterThan(1);
+  expect(offers[3]).toBe(offers[0]);
+});
+
+test.each([
+  ['', true],
+  ['production', false],
+  ['staging', false],
+])('with NODE_ENV=%s, a refusal offers to delete the directory: %s', async (environment, isOffered) => {
+  const { start, refusalOf } = setUp();
+  vi.stubEnv('NODE_ENV', environment);
+  start('a shop');
+  expect(/delete/.test(await refusalOf('b blog'))).toBe(isOffered);
+});
+
+describe('two git clones with one name', () => {
+  test.each(['production', 'prod'])('with NODE_ENV=%s, the second needs a port', async (environment) => {
+    const { root, dataDir, start, clone, refusalOf } = setUp();
+    vi.stubEnv('NODE_ENV', environment);
+    clone('live', 'staging');
+    start('live shop');
+    const record = readFileSync(join(dataDir, 'project'), 'utf8');
+    const refusal = await refusalOf('staging shop');
+    expect(refusal).toContain(`the git clone in ${join(root, 'live')}`);
+    expect(refusal).toMatch(/`port: process\.env\.LOCKS_PORT`, with LOCKS_PORT=7100 .* LOCKS_PORT=\d{5}/);
+    expect(refusal.match(/port: \d+|delete/g)).toEqual(['port: 7100']);
+    start('staging shop', { port: 7100 });
+    start('live shop');
+    expect(readFileSync(join(dataDir, 'project'), 'utf8')).toBe(record);
+  });
+
+  test.each([
+    ['development', ['a', 'b']],
+    ['', ['a', 'b']],
+    ['production', ['a']],
+    ['production', ['b']],
+  ])('with NODE_ENV=%s, and .git in %j, they are one project', async (environment, clones) => {
+    const { start, clone, refusalOf } = setUp();
+    vi.stubEnv('NODE_ENV', environment);
+    clone(...clones);
+    start('a shop');
+    expect(await refusalOf('b shop')).toBe('none');
+  });
+
+  test('a moved clone keeps the directory, and the second is refused there too', async () => {
+    const { root, start, clone, refusalOf } = setUp();
+    vi.stubEnv('NODE_ENV', 'production');
+    clone('old', 'staging');
+    start('old shop');
+    renameSync(join(root, 'old'), join(root, 'live'));
+    start('live shop');
+    expect(await refusalOf('staging shop')).toContain(`the git clone in ${join(root, 'live')}`);
+  });
+});
+
 test('the packages of one working tree are one project', () => {
   const { root, start } = setUp();
   mkdirSync(join(root, '.git'));
   start('api api');
   expect(() => start('jobs jobs')).not.toThrow();
+});
+
+describe('a monorepo without .git', () => {
+  /** Starts `web` in the monorepo `first`, and then `worker` in `second`, which has the workspace `webName` too. */
+  async function workerAfterWeb(second: string, webName: string, rootName?: string): Promise<string> {
+    const { root, start, refusalOf } = setUp();
+    let installed = join(root, 'first');
+    replaceBuiltin(url, 'fileURLToPath', () => join(installed, 'node_modules/lockd/dist/esm/index.js'));
+    start('first/apps/web web');
+    installed = join(root, second);
+    mkdirSync(join(installed, 'apps/web'), { recursive: true });
+    writeFileSync(join(installed, 'apps/web/package.json'), JSON.stringify({ name: webName }));
+    writeFileSync(join(installed, 'package.json'), JSON.stringify({ name: rootName }));
+    return refusalOf(`${second}/apps/worker worker`);
+  }
+
+  test.each(['first', 'next-release'])('is one project if its root has no name (worker in %s)', async (folder) => {
+    expect(await workerAfterWeb(folder, 'web')).toBe('none');
+  });
+
+  test.each([
+    ['blog-web', undefined],
+    ['web', 'blog'],
+  ])('is another project if its workspace is %s, and its root %s', async (webName, rootName) => {
+    expect(await workerAfterWeb('blog', webName, rootName)).toContain('records of "web"');
+  });
 });
 
 test('containers that mount one volume share it on purpose', () => {
