@@ -438,11 +438,26 @@ describe('the data directories of autoInit', { tags: 'full', timeout: 3 * HANG_M
     return token;
   }
 
-  test('after one stale directory, the printed steps keep the earlier cluster', async (context) => {
+  test('old directories do not resume after a later cluster, and the printed command keeps their records', async (context) => {
     const { fleet, other, earlier, later } = await twoClusters(context);
     await fleet.swapDisks(other);
     const [app] = await fleet.startAll(autoInit);
-    await untilWarned(app, `the earlier cluster ${earlier.id} has resumed`);
+    const [, command] = await untilWarned(
+      app,
+      `must not resume.*${later.id}.*(lockd init \\S+ \\S+ --replaces ${earlier.id})`,
+    );
+    expect(await fleet.shell(1, `node_modules/.bin/${command} --force --pause 0`)).toMatchObject({ code: 0 });
+    await expectKept(fleet, app, 10, later.token);
+  });
+
+  test('after one stale directory, the printed steps keep the earlier cluster', async (context) => {
+    const { fleet, other, earlier, later } = await twoClusters(context);
+    await fleet.swapDisks(other);
+    // Only a quorum without notes lets the earlier cluster resume.
+    for (const machine of [1, 2])
+      rmSync(join(fleet.homeOf(machine), '.local/state/lockd/last-cluster'), { recursive: true });
+    const [app, , noting] = await fleet.startAll(autoInit);
+    await untilWarned(noting, `the earlier cluster ${earlier.id} has resumed`);
     await fleet.untilSafe();
     expect(await app.call('jobs', 30)).toBe(20);
 

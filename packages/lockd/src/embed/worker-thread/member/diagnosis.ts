@@ -155,6 +155,13 @@ function describeLeaderless(
     return `${noLeader}, and cannot run its own node: ${outage.reason}. The data is intact. Deploy the later version again`;
   if (outage?.cause === 'restored')
     return `${noLeader}, whose only voter does not start: ${outage.reason}. If this is a copy, stop it and start the original. Otherwise recover from the newer log: add that member to --peers if it is missing, and run: ${initCommand} --replaces ${cluster.id}`;
+  if (outage?.cause === 'outdated' && choices.length === 0) {
+    const known = `${noLeader}, which would issue lower fencing tokens, and must not resume: ${outage.reason}. Start the instances with the data directories of that cluster`;
+    const keep = `To keep the records of the present directories instead, run: ${initCommand} --replaces ${cluster.id}`;
+    if (unreachable.length === 0) return `${known}. ${keep}`;
+    // The later cluster may still run there.
+    return `${known}; ${describeUnreachable(unreachable)}. ${PARTITION_CHECK}${isLasting ? `. ${keep}` : ''}`;
+  }
   const places = choices.map(({ id, addresses }) => `${id} at ${addresses.join(' and ')}`);
   const mixed = `the data directories have different clusters: ${places.join(', and the earlier ')}`;
   // Every instance responds, and only one has the latest cluster, so this is neither a partition nor a restart.

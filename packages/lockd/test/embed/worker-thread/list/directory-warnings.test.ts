@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { NO_QUORUM_AFTER_MS } from '../../../../src/cluster/timing.ts';
 import type { InitRequest } from '../../../../src/embed/discovery/init.ts';
 import { isSuccessor, isVoter } from '../../../../src/embed/discovery/protocol.ts';
 import { DirectoryWarnings, type Note, type Use } from '../../../../src/embed/worker-thread/list/directory-warnings.ts';
@@ -53,9 +54,13 @@ class Machines {
     }
   }
 
+  loseNotes(hosts = ABC): void {
+    for (const host of hosts) this.#notes.delete(host);
+  }
+
   /** Starts without data and without notes, as in new containers. */
   async startWithoutNotes() {
-    this.#notes.clear();
+    this.loseNotes();
     await this.restart(ABC, '/1', 'unmounted');
   }
 
@@ -171,21 +176,65 @@ test('lockd init creates a successor although the notes are lost during its paus
   expect(isSuccessor(second, first)).toBe(true);
 });
 
-test('after a new cluster and a rollback to the old directories, the advice is to restore', {
-  tags: 'thorough',
-}, async () => {
-  const { machines, first } = await Machines.founded();
-  await machines.restart(ABC, '/2');
-  const second = await machines.initAgain();
-  expectWarnings(machines, 'starts in /2 without data');
+describe('old directories that return after a later cluster', () => {
+  async function withLaterCluster() {
+    const { machines, fleet, first } = await Machines.founded();
+    await machines.restart(ABC, '/2');
+    const second = await machines.initAgain();
+    expectWarnings(machines, 'starts in /2 without data');
+    return { machines, fleet, first, second };
+  }
 
-  await machines.restart(ABC, '/1');
-  await machines.healthy();
-  expectWarnings(
-    machines,
-    `starts in /1 with cluster ${first.id}, but last ran in /2 with cluster ${second.id}$`,
-    `${first.id} has resumed in /1.*lower fencing tokens.*Restore`,
+  test.each(['the later directories', 'lockd init'])(
+    'have no leader, and the advice to use %s works (guarantee 2)',
+    async (way) => {
+      const { machines, fleet, first, second } = await withLaterCluster();
+      const lastIndex = Math.max(...machines.reports.map(({ index }) => index));
+      await machines.restart(ABC, '/1');
+      await fleet.time.pass(30_000);
+      expectWarnings(machines, `starts in /1 with cluster ${first.id}, but last ran in /2 with cluster ${second.id}$`);
+      const advice = `later cluster ${second.id} in /2\\. Start the instances .* --replaces ${first.id}$`;
+      expect(machines.reports).toMatchObject(ABC.map(() => ({ leader: null, reason: expect.stringMatching(advice) })));
+      if (way === 'lockd init') await fleet.init({ replaces: first.id, force: true, pauseMs: 0 });
+      else await machines.restart(ABC, '/2');
+      const { id, replaces, firstIndex } = await machines.healthy();
+      const outcome = way === 'lockd init' ? replaces === first.id && firstIndex > lastIndex : id === second.id;
+      expect(outcome).toBe(true);
+    },
   );
+
+  test('offer lockd init only late, and after the check for a partition, while an instance is unreachable', async () => {
+    const { machines, fleet } = await withLaterCluster();
+    machines.kill('c');
+    await machines.restart(['a', 'b'], '/1');
+    await fleet.time.pass(5000);
+    expect(machines.reports[0]?.reason).toMatch(/must not resume.*c:7101.*run lockd status on their machines$/);
+    await fleet.time.pass(NO_QUORUM_AFTER_MS);
+    expect(machines.reports[0]?.reason).toMatch(/run lockd status on their machines.*--replaces/);
+  });
+
+  test.each([
+    [2000, false],
+    [20_000, true],
+  ])('whose notes take %i ms to read resume: %s', { tags: 'thorough' }, async (delayMs, resumes) => {
+    const { machines, fleet } = await withLaterCluster();
+    let arrive = (): void => {};
+    await machines.restart(ABC, '/1', 'mounted', new Promise((resolve) => (arrive = resolve)));
+    await fleet.time.pass(delayMs);
+    arrive();
+    await fleet.time.pass(10_000);
+    expect(machines.reports[0]?.leader !== null).toBe(resumes);
+  });
+
+  test('resume if a quorum has no note, and the instance with a note joins them, and advises a restore', async () => {
+    const { machines, first } = await withLaterCluster();
+    machines.loseNotes(['a', 'b']);
+    await machines.restart(ABC, '/1');
+    expect(await machines.healthy()).toEqual(first);
+    expect(machines.takeWarnings()[2]?.at(-1)).toMatch(/has resumed in \/1.*lower fencing tokens.*Restore/);
+    await machines.restart(ABC, '/1');
+    expect(await machines.healthy()).toEqual(first);
+  });
 });
 
 test('no cluster is created before the notes have been read', { tags: 'thorough' }, async () => {
@@ -235,6 +284,7 @@ describe('directories of two clusters', { tags: 'thorough' }, () => {
     const { machines, fleet, first: earlier } = await Machines.founded();
     const later = await machines.replace();
     if (event === 'one stale directory') {
+      machines.loseNotes();
       await machines.restart(ABC, '/1');
       await machines.healthy();
       await machines.restart(['c'], '/1', 'unmounted');
