@@ -68,10 +68,9 @@ export class Database {
     for (const sql of [...settings, sqlFence(dialect).createTable, ...TABLES]) await admin.query(sql);
     if (pgpool === undefined) return new Database(program.name, dialect, [server], admin);
     const standby = await startStandby(program, server.socket, STANDBY_LAG_MS);
-    // Pgpool-II would otherwise detach a server that ends a session, and reuse sessions with an earlier isolation level.
+    // Pgpool-II would otherwise reuse sessions with an earlier isolation level.
     const router = await startPgpool(pgpool, server.socket, standby.socket, {
       num_init_children: 100,
-      failover_on_backend_error: 'off',
       connection_cache: 'off',
     });
     return new Database(program.name, dialect, [server, standby, router], admin);

@@ -3,14 +3,18 @@
  * Each pattern matches all such texts, and a few others.
  */
 
-/** A statement can begin after a semicolon or a comment. Inside a transaction, a procedure cannot commit. */
-function startOf(statement: string): RegExp {
-  return new RegExp(String.raw`(?=${statement})(?<=(?:^|;|\*/|--[^\n\r]*[\n\r])\s*)`, 'i');
+/** A statement can follow a semicolon or a comment. The keyword is matched first, which is faster for a bulk text. */
+function startingWith(keywords: string): string {
+  return String.raw`\b(?:${keywords})\b(?<=(?:^|;|\*/|--[^\n\r]*[\n\r])\s*\w+)`;
 }
 
-const CONTROL = startOf(String.raw`(?:BEGIN|START|COMMIT|END|PREPARE|ROLLBACK|ABORT)\b`);
+/** Inside a transaction, a procedure can do none of this. */
+const CONTROL = new RegExp(startingWith('BEGIN|START|COMMIT|END|PREPARE|ROLLBACK|ABORT'), 'i');
 /** A statement after a ROLLBACK commits by itself. */
-const COMMIT = startOf(String.raw`(?:COMMIT|END|PREPARE)\b|(?:ROLLBACK|ABORT)\b[^;]*;\s*\S`);
+const COMMIT = new RegExp(
+  String.raw`${startingWith('COMMIT|END|PREPARE')}|${startingWith('ROLLBACK|ABORT')}[^;]*;\s*\S`,
+  'i',
+);
 
 /** Whether `query` can begin or end a transaction, or return to a savepoint. A needless match pauses a pipeline. */
 export function canControl(query: unknown): boolean {
