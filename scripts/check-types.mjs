@@ -14,8 +14,16 @@ const KEPT = join(root, 'jepsen-style-tests/releases/types.tar.gz');
 /** Types whose objects only lockd creates, from parts that it does not export. */
 const HANDLES = ['Election', 'Latch', 'LockClient', 'Semaphore', 'WebLockManager', 'OpenDriver', 'ManualDriver'];
 
-/** The breaks of this release, each with a text of its upgrade step in the changelog. Empty it after a release. */
-const INTENDED = new Map([]);
+/** The kinds of break in this release, each with a text of its upgrade step in the changelog. Empty it after a release. */
+const INTENDED = new Map([
+  [/^OnceOptions\.keep: (?:is now required|no longer accepts undefined)$/, '`once` requires `keep`'],
+  [/\.(?:keep|minHold|lockDelay|for): no longer accepts number$/, 'Seven durations need a unit'],
+  [/^(?:Keyed\S+lease\)?|LimiterOptions\.(?:per|maxHold)): no longer accepts number$/, 'Seven durations need a unit'],
+  [/\.tryAcquire: was removed$|^TryResult: is no longer exported/, '`tryAcquire` is removed'],
+  [/\.(?:strict|trackHolding): was removed$/, '`strict` and `trackHolding`'],
+  [/^(?:EmbedOptions|TestCluster\.embed\(options\))\.onDisconnect: was removed$/, '`embed` refuses `onDisconnect`'],
+  [/^Welcome\.(?:leaseGrace|findsScheduleRecords): was removed$/, '`leaseGrace` and `findsScheduleRecords`'],
+]);
 
 const NODE_TYPES = { types: ['node'], typeRoots: [join(root, 'tools/node_modules/@types')] };
 
@@ -28,10 +36,10 @@ try {
   const [breaks] = findBreaks([modules], { handles: HANDLES, ...NODE_TYPES });
   const changelog = readFileSync(join(root, 'CHANGELOG.md'), 'utf8');
   const problems = [
-    ...breaks.filter((line) => !INTENDED.has(line)),
-    ...[...INTENDED].flatMap(([line, step]) => {
-      if (!breaks.includes(line)) return `is listed as intended, but is no break: ${line}`;
-      return changelog.includes(step) ? [] : `has no upgrade step in CHANGELOG.md: ${line}`;
+    ...breaks.filter((line) => !INTENDED.keys().some((kind) => kind.test(line))),
+    ...[...INTENDED].flatMap(([kind, step]) => {
+      if (!breaks.some((line) => kind.test(line))) return `is listed as intended, but is no break: ${kind}`;
+      return changelog.includes(step) ? [] : `has no upgrade step in CHANGELOG.md: ${kind}`;
     }),
   ];
   process.stdout.write(`${LAST_RELEASE.version}: ${modules.length} entry points, ${problems.length} problems\n`);

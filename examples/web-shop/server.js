@@ -3,7 +3,7 @@
 import { createServer } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import { embed, LockdError } from 'lockd';
-import { createShutdown } from 'lockd/shutdown';
+import { createShutdown, exitOnSignals } from 'lockd/shutdown';
 
 const { LOCKD_PEERS, LOCKD_SECRET, LOCKD_FAILURE_DOMAIN, LOCKS_PORT, HOST, PORT = 3000, DATABASE_URL } = process.env;
 // 3 is for persistent disks, which the pods of a Kubernetes Deployment do not have.
@@ -61,19 +61,7 @@ const server = createServer((request, response) => {
 }).listen(PORT, HOST);
 
 // Accepted orders still get the lock, and the handover of this instance's vote runs meanwhile.
-const close = createShutdown({ client: locks, servers: [server], handover: '8s' });
-
-async function shutDown() {
-  await close();
-  process.exit(0);
-}
-
-// Docker and Kubernetes send SIGTERM, and PM2 sends SIGINT. The listener stays, because a signal can come twice.
-let stopping;
-for (const signal of ['SIGTERM', 'SIGINT'])
-  process.on(signal, () => {
-    stopping ??= shutDown();
-  });
+exitOnSignals(createShutdown({ client: locks, servers: [server], handover: '8s' }));
 
 // Report readiness once this instance has settled into the cluster, so that a deploy does not stop an old one too
 // early. `settled` rejects if a signal closes the client first.

@@ -13,7 +13,7 @@ const JOB = `import { embed } from 'lockd';
   const locks = await embed({ peers: 'this-machine', port: Number(process.env.PORT), dataDir: process.cwd() + '/embedded' });
   const signaled = new Promise((resolve) => process.once('SIGTERM', resolve));
   void signaled.then(() => locks.close({ drain: '30s' }));
-  const { ran } = await locks.once('report', { key: 'today', wait: 0 }, async () => {
+  const { ran } = await locks.once('report', { key: 'today', keep: '1d', wait: 0 }, async () => {
     console.log('started');
     await signaled;
     await new Promise((resolve) => setTimeout(resolve, 500));

@@ -18,7 +18,7 @@ export async function createState(client, where) {
   await client.acquire(named('bounded'), { maxHold: '2h' });
   await client.acquireAll([named('a'), named('b'), named('c')]);
   await client.semaphore(named('permits'), { limit: 3 }).acquire();
-  await client.once(named('once'), { key: 'first' }, () => 'done');
+  await client.once(named('once'), { key: 'first', keep: '1d' }, () => 'done');
   await client.keyed.acquire(named('keyed'), { key: 'the key of this archive', lease: '1h' });
   await client.latch(named('latch'), { count: 2 }).countDown('first');
   let schedule;

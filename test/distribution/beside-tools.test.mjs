@@ -175,6 +175,10 @@ describe.concurrent('a guest gets a lock, takes over and keeps the lock', () => 
           const client = keep(await cluster.embed());
           expect(await client.cluster.settled()).toBe('ready');
           await client.withLock('name', keep);
+          const work = ({ signal }) => require('node:timers/promises').setTimeout(1e6, 0, { signal });
+          const lost = client.withLock('name', work).catch((error) => error.name);
+          await cluster.loseLock('name');
+          expect(await lost).toBe('LockLost');
           await cluster.close();
         });`;
       expect(await run('test.js', source, { args: JEST })).not.toContain('open handle');

@@ -144,12 +144,6 @@ describe.concurrent('busy thread pools', () => {
     expect(await fresh[0]('runsOnce')).toBe(false);
   });
 
-  test("three full pools cost no lock with onDisconnect: 'release'", FULL, async (context) => {
-    const apps = await threeVoters(context, { onDisconnect: 'release' });
-    await inAll(apps, 'fill', 30_000);
-    await expectNoLoss(apps);
-  });
-
   test(
     'beside an instance of the last release, the others keep their locks, and all recover',
     FULL,

@@ -16,7 +16,7 @@ async function main() {
   });
   await locks.cluster.settled();
   process.send('ready');
-  await locks.once('dump', { key: '1', wait: Infinity }, async () => {
+  await locks.once('dump', { key: '1', keep: '1d', wait: Infinity }, async () => {
     child = spawn('cat');
     record('started');
     const [code, signal] = await events.once(child, 'exit');

@@ -24,7 +24,7 @@ const calls = {
   },
   holds: () => !held.signal.aborted,
   lock: (name, wait = '60s') => locks.withLock(name, { wait }, () => true),
-  isFree: async (name) => (await locks.tryAcquire(name)).ok,
+  isFree: async (name) => (await locks.tryLock(name)) !== undefined,
   init: () => locks.cluster.init(),
   status: () => locks.cluster.status(),
 };

@@ -42,7 +42,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 
 /** Starts the first program of a page in its own process group, and waits until a job runs. */
-async function start({ page = GUIDE, job = 'plainJob', launcher = [], listen = 'process.on(', option = '' }) {
+async function start({ page = GUIDE, job = 'plainJob', launcher = [], option = '' }) {
   const cwd = mkdtempSync(join(project, 'app-'));
   const port = await reservePorts(2);
   const dataDir = JSON.stringify(mkdtempSync(join(project, 'data-')));
@@ -52,7 +52,7 @@ async function start({ page = GUIDE, job = 'plainJob', launcher = [], listen = '
     // The test decides when the job ends, however busy the machine is.
     .replace("drain: '3s'", "drain: '1m'")
     .replace('servers: [server]', `$&, drain: '1m', ${option}`)
-    .replace('process.on(', listen);
+    .replace(/^exitOnSignals\(.*\)$/ms, (call) => `${call.slice(0, -1)}, { deadline: '1h' })`);
   const schedule = `const tested = locks.schedule('tested', ((new Date().getSeconds() + 2) % 60) + ' * * * * *', ${job})`;
   writeFileSync(join(cwd, 'main.mjs'), `${program}${JOBS}${schedule}\n`);
   const run = new Subprocess(process.execPath, [...launcher, 'main.mjs'], { cwd, detached: true });
@@ -92,13 +92,6 @@ describe.skipIf(process.platform === 'win32')('the documented shutdown handler',
     const app = await start({ option: "handover: '8s'", job: 'execaJob' });
     app.run.child.kill('SIGTERM');
     await app.expectGracefulEnd();
-  });
-
-  test('would let execa kill that job if it used process.once', async () => {
-    const { run } = await start({ job: 'execaJob', listen: 'process.once(' });
-    run.child.kill('SIGTERM');
-    await run.ended();
-    expect(run.child.signalCode).toBe('SIGTERM');
   });
 
   describe.each([

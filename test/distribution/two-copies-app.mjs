@@ -9,12 +9,12 @@ const options = JSON.parse(json);
 const [one, other] = await Promise.all(urls.map((url) => import(url)));
 
 const first = await one.embed(options);
-const second = await other.embed({ ...options, onDisconnect: 'release' });
+const second = await other.embed(options);
 if (options.peers !== 'this-machine') await second.cluster.init();
 
 const earlier = await first.acquire('a', { wait: '2m' });
 await second.withLock('b', { wait: '2m' }, () => {});
-assert.equal((await second.tryAcquire('a')).ok, false);
+assert.equal(await second.tryLock('a'), undefined);
 await assert.rejects(second.acquire('a', { wait: 50 }), one.LockdError);
 for (const client of [first, second]) {
   assert.equal(await client.cluster.settled(), 'ready');

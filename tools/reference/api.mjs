@@ -4,7 +4,7 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Application, Converter, makeRecursiveVisitor, ReflectionKind, TSConfigReader } from 'typedoc';
 import { anchorOf, code, definitions, fenced } from './markdown.mjs';
-import { MODULES, OMITTED, SUMMARIZED, TOPICS, topicOf, UNEXPORTED } from './topics.mjs';
+import { MODULES, OMITTED, SUMMARIZED, TOPICS, topicOf } from './topics.mjs';
 
 const { Class, Constructor, Function: FunctionKind, Interface, Method, Module, TypeAlias, Variable } = ReflectionKind;
 const KINDS = [FunctionKind, Variable, Class, Interface, TypeAlias];
@@ -22,9 +22,9 @@ export async function apiPages(entries) {
   showEachUnderTick(modules[0]);
   const exported = new Set(modules.flatMap(({ exports }) => exports));
   const names = new Set(modules.flatMap(({ children }) => children.map(({ name }) => name)));
-  for (const name of [...OMITTED, ...UNEXPORTED, ...Object.keys(SUMMARIZED)])
+  for (const name of [...OMITTED, ...Object.keys(SUMMARIZED)])
     if (!names.has(name)) throw new Error(`no entry point has ${name}: correct tools/reference/topics.mjs`);
-  const isShown = (child) => (exported.has(child) ? !OMITTED.includes(child.name) : UNEXPORTED.includes(child.name));
+  const isShown = (child) => exported.has(child) && !OMITTED.includes(child.name);
   for (const module of modules) module.children = module.children.filter(isShown);
   const [client, ...others] = modules;
   const topics = TOPICS.map((topic) => ({

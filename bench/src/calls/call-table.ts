@@ -34,6 +34,7 @@ export interface Call {
 export const BASELINE = 'withLock';
 
 const LEASE_MS = 60_000;
+const LEASE = `${LEASE_MS}ms` as const;
 /** Short, so that records do not turn the small table into a large one. */
 const KEEP = '1s';
 const PERMITS = 1000;
@@ -77,7 +78,7 @@ export const CALLS: readonly Call[] = [
     name: 'limiter.run',
     open({ locks }) {
       // With a `rate`, the row would show only that rate.
-      const limiter = locks.limiter('limiter', { concurrency: PERMITS, maxHold: LEASE_MS });
+      const limiter = locks.limiter('limiter', { concurrency: PERMITS, maxHold: LEASE });
       return () => limiter.run(empty);
     },
   },
@@ -94,11 +95,11 @@ export const CALLS: readonly Call[] = [
   sdk('latch.countDown', (locks, name) => locks.latch(`${name}/${++serial}`, { count: 2, keep: KEEP }).countDown('a')),
   sdk('inspect', (locks, name) => locks.inspect(name)),
   sdk('keyed.acquire and release', async ({ keyed }, name) => {
-    const { key } = await keyed.acquire(name, { lease: LEASE_MS });
+    const { key } = await keyed.acquire(name, { lease: LEASE });
     check(await keyed.release(name, key), 'a keyed lock was not held');
   }),
   sdk('keyed.acquire and keyed.withLock', async ({ keyed }, name) =>
-    keyed.withLock(await keyed.acquire(name, { lease: LEASE_MS }), empty),
+    keyed.withLock(await keyed.acquire(name, { lease: LEASE }), empty),
   ),
   {
     name: 'Redis adapter, SET and DEL',

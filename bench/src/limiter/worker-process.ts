@@ -40,7 +40,8 @@ const report = (event: WorkerEvent): void => void process.send?.(event);
 async function open({ kind, endpoints, name, quota }: WorkerSettings): Promise<Run> {
   const { concurrency, rate, perMs, maxHoldMs } = quota;
   if (kind === 'lockd') {
-    const limiter = (await connect({ endpoints })).limiter(name, { concurrency, rate, per: perMs, maxHold: maxHoldMs });
+    const limits = { concurrency, rate, per: `${perMs}ms`, maxHold: `${maxHoldMs}ms` } as const;
+    const limiter = (await connect({ endpoints })).limiter(name, limits);
     return (body) => limiter.run(body);
   }
   const { hostname: host, port } = new URL(`redis://${endpoints[0]?.replace(/^\w+:\/\//, '')}`);

@@ -1,6 +1,7 @@
 /** An instance of a shop: it checks carts out as the guides advise, beside a batch that keeps the limiter busy. */
 
 import { monotonicNs } from '../clock.ts';
+import { withUnits } from '../periods.ts';
 import { Random } from '../random.ts';
 import { editOnLoad } from '../sim/planted/edit.ts';
 import { SHOP_BUGS } from './bugs.ts';
@@ -16,7 +17,7 @@ const { connect, LockdError } = await import('@lockd/client');
 const { endpoints, provider, seed } = JSON.parse(process.argv[2] as string) as ClerkSettings;
 const random = Random.split(seed, 'clerk');
 const locks = await connect({ endpoints, sessionTtl: '4s', onReleaseError() {} });
-const payments = locks.limiter('payments', LIMITS);
+const payments = locks.limiter('payments', withUnits(LIMITS));
 let isClosing = false;
 
 function callProvider(group: string, charge?: ProviderCall['charge']): Promise<void> {

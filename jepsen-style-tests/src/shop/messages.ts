@@ -2,7 +2,7 @@
 import type { KeyedHold } from '@lockd/client';
 
 /** The provider's quota. */
-export const LIMITS = { concurrency: 4, rate: 16, per: 1000, maxHold: 2000 } as const;
+export const LIMITS = { concurrency: 4, rate: 16, per: 1000, maxHold: '2s' } as const;
 
 export interface ClerkSettings {
   readonly endpoints: readonly string[];

@@ -70,7 +70,6 @@ const workload = new Workload({
   stretch: 1,
   restMs: (meanMs) => random.between(meanMs / 2, meanMs * 1.5),
   isOperator: () => settings.name === 'n2',
-  tracksHolding: true,
 });
 
 async function sendProgress(): Promise<void> {

@@ -88,7 +88,7 @@ export class MessageCheck {
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
     this.#findings.judged++;
     if (OF_CONTAINER.includes(kind) || (kind === 'error LOCKD_CLOSED' && this.#stopping.has(by))) return;
-    // A webhook beside a tick counts as its item. An item of `each` never does.
+    // `close()` names each job that it refuses, except an item of `each`.
     if (kind === 'warning LOCKD_JOBS_REFUSED' && this.#stopping.has(by) && !message.text.includes('`each` "')) return;
     // Every run of the batch outlasts its interval.
     if (kind === 'warning LOCKD_SCHEDULE_LONG_RUN' && message.text.includes(`"${BATCH.name}"`)) return;

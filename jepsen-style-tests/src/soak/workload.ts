@@ -1,6 +1,7 @@
 import { type HeldLock, type LockClient, LockLost, type ScheduledJob, type Tick } from '@lockd/client';
 import { ticksOf } from '@lockd/client/schedule-format';
 import type { Time } from '../clock.ts';
+import { period } from '../periods.ts';
 import type { Random } from '../random.ts';
 import { BATCH, SCHEDULES, type WorkProgress } from './application.ts';
 import { type JobId, type Journal, messageOf } from './journal.ts';
@@ -15,7 +16,9 @@ const ITEMS_MS = [290, 370];
 const EACH_ITEMS_MS = [700, 1300, 400, 1000];
 const HELD_EVERY_NS = 500e6;
 
-type Schedule = (typeof SCHEDULES)[number] | typeof BATCH;
+const JOBS = [...SCHEDULES, BATCH];
+
+type Schedule = (typeof JOBS)[number];
 
 interface WorkloadParts {
   /** Unique among all processes of the run. */
@@ -32,15 +35,12 @@ interface WorkloadParts {
   readonly restMs: (meanMs: number) => number;
   /** Whether this process pauses schedules. Only one may, so that nobody ends another's pause. */
   readonly isOperator: () => boolean;
-  /** Whether the client has `trackHolding`, without which `close()` interrupts the running items of a batch. */
-  readonly tracksHolding: boolean;
 }
 
 /** Uses a client as the guides describe, in a real or a simulated process, and writes what it observes to the journal. */
 export class Workload {
   readonly #parts: WorkloadParts;
   readonly #stopping = new AbortController();
-  readonly #schedules: readonly Schedule[];
   readonly #jobs: readonly ScheduledJob[];
   readonly #requests: readonly Promise<void>[];
   /** The latest tick of each schedule that this process has copied from the records to the journal. */
@@ -58,8 +58,7 @@ export class Workload {
       journal({ type: 'session-lost' });
       journal({ type: 'message', kind: 'event lost', text: `the session was lost: ${reason}` });
     });
-    this.#schedules = parts.tracksHolding ? [...SCHEDULES, BATCH] : SCHEDULES;
-    this.#jobs = this.#schedules.map((schedule) => this.#schedule(schedule));
+    this.#jobs = JOBS.map((schedule) => this.#schedule(schedule));
     const pool = locks.semaphore('pool', { limit: PERMITS });
     this.#requests = [
       this.#lane(500, (askedNs) => this.#probe(askedNs)),
@@ -75,7 +74,7 @@ export class Workload {
     void this.#lane(1000, () =>
       locks.election('poller').run((term) => this.#work(term, stretch * TERM_MS).then(() => term.release())),
     );
-    if (parts.tracksHolding) void this.#lane(500, () => this.#runLoop());
+    void this.#lane(500, () => this.#runLoop());
   }
 
   /** Starts no more ticks or requests. Resolves when the running requests have ended. */
@@ -158,7 +157,7 @@ export class Workload {
     const askedAt = wallMs();
     await locks.withLock(`order:${this.#newId()}`, () => journal({ type: 'served', askedNs }));
     progress.servedNs = askedNs;
-    for (const { name, everyMs } of this.#schedules) {
+    for (const { name, everyMs } of JOBS) {
       const info = await locks.inspect(name);
       for (const { scheduledAt, state } of ticksOf(info).slice(0, 10).toReversed()) {
         const isNew = scheduledAt > (this.#reportedUpTo.get(name) ?? 0);
@@ -242,7 +241,7 @@ export class Workload {
     const pauseMs = stretch * PAUSE_MS;
     const listed = (await locks.listSchedules()).find((schedule) => schedule.name === name);
     if (listed === undefined || listed.pausedUntil !== undefined) return;
-    const end = await locks.pauseSchedule(name, { for: pauseMs });
+    const end = await locks.pauseSchedule(name, { for: period(pauseMs) });
     journal({ type: 'paused', name, untilNs: time.nowNs() + (end.getTime() - wallMs()) * 1e6 });
     await time.sleep(pauseMs / 2, this.#stopping.signal);
     if (random.chance(0.7)) {

@@ -29,7 +29,7 @@ const exclusive: Lane = async ({ recorder, time, random, stop }) => {
   while (!stop.aborted) {
     const key = `exclusive:${random.between(1, 6)}`;
     const isTry = random.chance(0.5);
-    const hold = await recorder.acquire({ keys: [key], waitMs: isTry ? 0 : random.between(500, 8000), isTry });
+    const hold = await recorder.acquire({ keys: [key], waitMs: isTry ? 0 : random.between(500, 8000) });
     if (hold !== undefined) {
       await work(hold, random.chance(0.05) ? random.between(300, 1500) : random.between(0, 30), time, stop);
       await recorder.release(hold);
@@ -107,7 +107,6 @@ const semaphore: Lane = async ({ recorder, time, random, stop }) => {
       mode: 'permit',
       limit: 3,
       waitMs: random.between(500, 8000),
-      isTry: random.chance(0.3),
     });
     if (hold !== undefined) {
       await work(hold, random.between(0, 40), time, stop);
@@ -180,7 +179,7 @@ const once: Lane = async ({ recorder, time, random, report, stop }) => {
     let startNs: number | undefined;
     let endNs = 0;
     try {
-      const result = await recorder.client.once('once:1', { key, wait: 10_000, keep: 600_000 }, async (lock) => {
+      const result = await recorder.client.once('once:1', { key, wait: 10_000, keep: '10m' }, async (lock) => {
         startNs = time.nowNs();
         await time.sleep(random.between(0, 15), AbortSignal.any([stop, lock.signal]));
         endNs = time.nowNs();
@@ -295,7 +294,6 @@ const minhold: Lane = async ({ recorder, time, random, stop }) => {
     const hold = await recorder.acquire({
       keys: [`minhold:${random.between(1, 3)}`],
       waitMs: random.between(500, 8000),
-      isTry: random.chance(0.3),
       minHoldMs: random.between(100, 700),
     });
     if (hold !== undefined) {
@@ -318,7 +316,6 @@ const lockdelay: Lane = async ({ recorder, time, random, stop }) => {
     const hold = await recorder.acquire({
       keys: [`lockdelay:${random.between(1, 3)}`],
       waitMs: random.between(500, 8000),
-      isTry: random.chance(0.3),
       lockDelayMs: random.between(200, 900),
       ...(isDeadline ? deadline : {}),
     });

@@ -1,6 +1,7 @@
-import { type HeldLock, type LockClient, LockdError, type TryResult } from '@lockd/client';
+import { type HeldLock, type LockClient, LockdError } from '@lockd/client';
 import type { Time } from '../clock.ts';
 import type { HistoryLine } from '../history/history-line.ts';
+import { period } from '../periods.ts';
 import type { WorkerReport } from './messages.ts';
 import type { TransportTap } from './transport-tap.ts';
 
@@ -23,7 +24,6 @@ export interface RequestOptions {
   readonly lockDelayMs?: number;
   /** The names of the locks to acquire. Several names are acquired together with `acquireAll()`. */
   readonly keys: readonly string[];
-  readonly isTry?: boolean;
 }
 
 /** A grant, as its holder sees it. */
@@ -107,8 +107,8 @@ export class Recorder {
       ...(leaseMs === undefined ? {} : { lease: leaseMs }),
       ...(options.steal === true ? { steal: true } : {}),
       ...(maxHoldMs === undefined ? {} : { maxHold: maxHoldMs }),
-      ...(minHoldMs === undefined ? {} : { minHold: minHoldMs }),
-      ...(lockDelayMs === undefined ? {} : { lockDelay: lockDelayMs }),
+      ...(minHoldMs === undefined ? {} : { minHold: period(minHoldMs) }),
+      ...(lockDelayMs === undefined ? {} : { lockDelay: period(lockDelayMs) }),
       ...(mode === 'shared' ? { mode: 'shared' as const } : {}),
       ...(controller === undefined ? {} : { signal: controller.signal }),
     };
@@ -136,23 +136,12 @@ export class Recorder {
       };
     };
     for (const line of lines) this.#report({ type: 'begin', line: { ...line, call, return: null, result: 'unknown' } });
-    // Use `tryAcquire()` only for requests that do not wait. A request that times out may have been granted briefly,
-    // and only the error of `acquire()` shows whether that is possible.
-    const isTry = options.isTry === true && waitMs === 0;
-    let result: TryResult;
+    let lock: HeldLock;
     try {
-      if (mode === 'permit') {
-        const semaphore = this.client.semaphore(keys[0] as string, { limit: limit as number });
-        result = isTry
-          ? await semaphore.tryAcquire(sdkOptions)
-          : { ok: true, lock: await semaphore.acquire(sdkOptions) };
-      } else if (keys.length > 1) {
-        result = { ok: true, lock: await this.client.acquireAll(keys, sdkOptions) };
-      } else if (isTry) {
-        result = await this.client.tryAcquire(keys[0] as string, sdkOptions);
-      } else {
-        result = { ok: true, lock: await this.client.acquire(keys[0] as string, sdkOptions) };
-      }
+      if (mode === 'permit')
+        lock = await this.client.semaphore(keys[0] as string, { limit: limit as number }).acquire(sdkOptions);
+      else if (keys.length > 1) lock = await this.client.acquireAll(keys, sdkOptions);
+      else lock = await this.client.acquire(keys[0] as string, sdkOptions);
     } catch (error) {
       this.#refused(error, owner, lines, call, waitNote(this.#time.nowNs()));
       return undefined;
@@ -160,22 +149,6 @@ export class Recorder {
       forgetCancel();
     }
     const returned = this.#time.nowNs();
-    if (!result.ok) {
-      const because = result.because === 'holder' ? undefined : result.because;
-      for (const line of lines) {
-        this.#line({
-          ...line,
-          call,
-          return: returned,
-          result: 'fail',
-          holder: because === undefined ? (result.holder?.metadata?.['owner'] ?? null) : null,
-          ...(because === undefined ? {} : { because }),
-        });
-      }
-      this.#tap.forget(owner);
-      return undefined;
-    }
-    const { lock } = result;
     const { slot } = lock;
     if (mode === 'permit' && (slot === undefined || slot < 1 || slot > (limit as number))) {
       this.#report({
@@ -338,6 +311,8 @@ export class Recorder {
     const returned = this.#time.nowNs();
     const code = error instanceof LockdError ? error.code : 'CANCELLED';
     const hadNoEffect = error instanceof LockdError && error.outcome === 'not-applied';
+    // Of several names, some may have been free.
+    const busy = hadNoEffect && code === 'LOCKD_BUSY' && lines.length === 1 ? blockerOf(error) : undefined;
     if (code === 'LOCKD_WAIT_TIMEOUT' && !hadNoEffect && (returned - call) / 1e6 > 15_000) {
       this.#report({
         type: 'trace',
@@ -350,6 +325,8 @@ export class Recorder {
       if (code === 'LOCKD_WAIT_TIMEOUT' && hadNoEffect) {
         // The request stayed queued until it timed out, so it is certain that it was not granted.
         this.#line({ ...line, call, return: returned, result: 'fail', because: 'waiter', ...note });
+      } else if (busy !== undefined) {
+        this.#line({ ...line, call, return: returned, result: 'fail', ...busy });
       } else if (hadNoEffect) {
         this.#report({ type: 'drop', owner });
       } else {
@@ -360,7 +337,7 @@ export class Recorder {
       }
     }
     this.#tap.forget(owner);
-    if (code !== 'CANCELLED') this.#error(error);
+    if (code !== 'CANCELLED' && busy === undefined) this.#error(error);
   }
 
   #finish(hold: Hold, release: Omit<HistoryLine, 'key'>): void {
@@ -436,4 +413,9 @@ export class Recorder {
       message: error instanceof Error ? error.message : String(error),
     });
   }
+}
+
+function blockerOf({ because, holder }: LockdError): Pick<HistoryLine, 'holder' | 'because'> {
+  const isHeld = because === undefined || because === 'holder';
+  return isHeld ? { holder: holder?.metadata?.['owner'] ?? null } : { holder: null, because };
 }

@@ -74,7 +74,7 @@ test('restoring the same backup twice, each time after losing all nodes, never r
     const { cluster, endpoints, directory } = real;
     const holders = new Holders();
     const client = await holders.takeAll(endpoints);
-    await client.once('nightly', { key: 'monday' }, () => undefined);
+    await client.once('nightly', { key: 'monday', keep: '1d' }, () => undefined);
 
     const file = join(directory, 'locks.backup');
     const follower = cluster.clientUrl(cluster.followers()[0] as string);
@@ -102,7 +102,7 @@ test('restoring the same backup twice, each time after losing all nodes, never r
         holders.note('application', token),
       );
       const successor = await holders.takeAll(endpoints);
-      expect((await successor.once('nightly', { key: 'monday' }, () => undefined)).ran).toBe(false);
+      expect((await successor.once('nightly', { key: 'monday', keep: '1d' }, () => undefined)).ran).toBe(false);
     }
     expect(holders.problems).toEqual([]);
   });

@@ -41,9 +41,9 @@ type Call = (scene: Awaited<ReturnType<typeof setUp>>) => Promise<unknown>;
 
 test.each<[string, unknown, Call]>([
   ['acquire', 'a', ({ client }) => client.acquire('a')],
-  ['acquire', 'a', ({ client }) => client.once('a', { key: 'k' }, () => {})],
+  ['acquire', 'a', ({ client }) => client.once('a', { key: 'k', keep: '1d' }, () => {})],
   ['acquire', 'a', ({ client }) => client.semaphore('a', { limit: 2 }).acquire()],
-  ['acquire', 'a', ({ client }) => client.election('a').run(() => {})],
+  ['acquire', 'a', ({ client }) => client.election('a').run((term) => term.release())],
   ['acquire-all', ['a', 'b'], ({ client }) => client.acquireAll(['a', 'b', 'a'])],
   ['release', HANDLE, ({ lock }) => lock.release()],
   ['extend', HANDLE, ({ lock }) => lock.extend(1000)],
@@ -77,9 +77,9 @@ test.each<[string, Command, Call]>([
   [
     'acquire',
     [OP.keyedAcquire, HASH, 1, ['a'], 0, 500, 0, 0, []],
-    ({ client }) => client.keyed.acquire('a', { key: KEY, lease: 500 }),
+    ({ client }) => client.keyed.acquire('a', { key: KEY, lease: '500ms' }),
   ],
-  ['extend', [OP.keyedExtend, HASH, 1, 500], ({ client }) => client.keyed.extend('a', KEY, 500)],
+  ['extend', [OP.keyedExtend, HASH, 1, 500], ({ client }) => client.keyed.extend('a', KEY, '500ms')],
   ['release', [OP.keyedRelease, HASH, 1], ({ client }) => client.keyed.release('a', KEY)],
 ])('a keyed %s that is denied and applied is a violation', async (_name, command, call) => {
   const scene = await setUp('not-applied');
@@ -91,7 +91,7 @@ test.each<[string, Command, Call]>([
 
 test('a keyed acquire may deny its wait, but not the grant that ends it', async () => {
   const { client, effects, judge } = await setUp('not-applied');
-  await client.keyed.acquire('a', { key: KEY, lease: 500 }).catch(() => {});
+  await client.keyed.acquire('a', { key: KEY, lease: '500ms' }).catch(() => {});
   effects.keyedAnswered([OP.keyedAcquire, HASH, 1, ['a'], 900, 500, 0, 0, []], 5, 5, { type: 'waiting' });
   expect(judge).not.toThrow();
   effects.applied(5, 0, 77);

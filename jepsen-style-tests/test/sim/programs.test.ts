@@ -1,4 +1,5 @@
 import type { Each, Tick } from '@lockd/client';
+import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import { HANG_MS, sampleSize } from '@lockd/testkit';
 import { LockTable, TableState, TestCluster } from 'lockd/service';
 import { describe, expect, test, vi } from 'vitest';
@@ -185,7 +186,7 @@ describe('a batch that outlasts the drain', () => {
   });
 
   test.each([
-    ['does not find the running items', { trackHolding: false }],
+    ['does not find the running items', AS_IN_BROWSER],
     ['waits too briefly for them', { releaseTimeout: 2 }],
   ])('fails the checker if close() %s', async (_, fault) => {
     // oxlint-disable-next-line typescript/unbound-method -- it is applied to the cluster below
@@ -250,7 +251,7 @@ describe('a call of each', () => {
       'keeps its records too briefly',
       'a recorded item never reruns',
       { ...retry, fails: false, runsNow: false },
-      (each, name, list, options, body) => each(name, list, { ...options, keep: 1000 }, body),
+      (each, name, list, options, body) => each(name, list, { ...options, keep: '1s' }, body),
     ],
     [
       'gives a retry a new idempotency key',

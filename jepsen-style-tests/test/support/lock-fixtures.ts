@@ -30,7 +30,7 @@ export class LockFixtures {
       await client.acquireAll([named('a'), named('b'), named('c')]),
       await client.semaphore(named('permits'), { limit: 3 }).acquire(),
     ];
-    await client.once(named('once'), { key: 'first' }, () => undefined);
+    await client.once(named('once'), { key: 'first', keep: '1d' }, () => undefined);
     return new LockFixtures(client, owner, locks, client.acquire(named('plain'), { wait: '10m' }));
   }
 
@@ -43,7 +43,7 @@ export class LockFixtures {
       if (!holders.some((holder) => holder.token === token)) problems.push(`${name} is not held with token ${token}`);
     }
     if ((await this.#client.inspect(`${this.#owner}:plain`)).waiterCount !== 1) problems.push('nobody waits any more');
-    if ((await this.#client.once(`${this.#owner}:once`, { key: 'first' }, () => undefined)).ran)
+    if ((await this.#client.once(`${this.#owner}:once`, { key: 'first', keep: '1d' }, () => undefined)).ran)
       problems.push('work that was done once ran again');
     return problems;
   }

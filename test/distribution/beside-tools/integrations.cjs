@@ -8,12 +8,12 @@ module.exports = async function embedObserved(embed, options) {
   const log = { debug() {}, info() {}, error() {}, warn: (text, fields) => warnings.push(`${fields?.code} ${text}`) };
   const startSpan = (name) => ({ setAttribute() {}, setStatus() {}, end: () => spans.push(name) });
   const tracer = { startSpan, startActiveSpan: (name, _options, run) => run(startSpan(name)) };
-  // Without `strict`, an unknown option is an easy way to cause a warning.
-  const locks = await embed({ ...options, log, tracer, strict: false });
+  const locks = await embed({ ...options, log, tracer });
   const countLogged = (step) => {
-    const option = `${step}${options.port}`;
-    locks.semaphore('permits', { limit: 1, [option]: true });
-    return warnings.filter((line) => line.startsWith('LOCKD_INVALID ') && line.includes(option)).length;
+    // Such a key causes a warning at once. Without `keep`, the call then rejects.
+    const key = `[object ${step.replaceAll(/\W/g, '')}${options.port}]`;
+    locks.once('job', { key }, () => {}).catch(() => {});
+    return warnings.filter((line) => line.startsWith('LOCKD_INVALID ') && line.includes(key)).length;
   };
 
   async function checkOpen(step, metric = 'lockd_raft_is_leader 1') {

@@ -8,7 +8,7 @@ if (role === 'host') {
   process.send('hosting');
 } else {
   await locks.withLock('free', { wait: '60s' }, () => {});
-  assert.equal((await locks.tryAcquire('held')).ok, false);
+  assert.equal(await locks.tryLock('held'), undefined);
   await locks.close();
   process.disconnect();
 }

@@ -31,8 +31,7 @@ const NESTJS = 'docs/guides/nestjs.md';
 export const fastifyStartFlags = () =>
   spanOf(WEB_SERVICE, '--close-grace-delay').replace('15000', '3600000').split(' ');
 
-const service = () =>
-  fileOf(WEB_SERVICE, 'service.ts', { ', autoInit: true': '', '14_500': '3_600_000', '0 3 * * *': '0 3 1 1 *' });
+const service = () => fileOf(WEB_SERVICE, 'service.ts', { ', autoInit: true': '', '0 3 * * *': '0 3 1 1 *' });
 
 function express() {
   const withWhole = { 'import ': "import whole from './whole-express.cjs'\n$&" };
@@ -43,7 +42,7 @@ function express() {
       '...lockOptions': '$&, ...whole.place',
       'export const service': 'const worker = whole.startWork(locks)\n$&',
       'servers: [server]': "$&, stopWorkers: () => worker.close(), handover: '1h', ...whole.limits",
-      'exitOnSignals(close)': 'exitOnSignals(() => close().then(whole.closePool))',
+      'exitOnSignals(close)': "exitOnSignals(() => close().then(whole.closePool), { deadline: '1h' })",
     }),
     ...fileOf(WEB_SERVICE, 'express.ts', {
       ...withWhole,
@@ -74,7 +73,7 @@ function fastify() {
   return {
     ...service(),
     ...fileOf(WEB_SERVICE, 'app.ts', edits),
-    ...fileOf(WEB_SERVICE, 'fastify.ts'),
+    ...fileOf(WEB_SERVICE, 'fastify.ts', { 'app.close())': "app.close(), { deadline: '1h' })" }),
     'guide-plugin.mts': plugin,
   };
 }

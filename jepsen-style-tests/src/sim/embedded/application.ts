@@ -12,6 +12,7 @@ import {
   referenceInstance,
   simulatedTransport,
 } from 'lockd/service';
+import { period } from '../../periods.ts';
 import type { Journal } from '../../soak/journal.ts';
 import { workloadTime } from '../service/workload-time.ts';
 import { dialerOf, POD_TTL_MS, PORT, type PodSetup, type Surroundings } from './context.ts';
@@ -93,7 +94,7 @@ export class Application {
     let hasRun = false;
     const attempt = async (): Promise<void> => {
       const result = await this.#client
-        ?.once(name, { key: name, wait: 1000, keep: KEEP_MS }, () => {
+        ?.once(name, { key: name, wait: 1000, keep: period(KEEP_MS) }, () => {
           hasRun = true;
         })
         .catch((error: unknown) => {
@@ -177,7 +178,6 @@ export class Application {
       sessionTtl: POD_TTL_MS,
       releaseTimeout: SHUTDOWN_MS.release,
       background: this.#setup.startup !== 'session',
-      trackHolding: workloads.tracksHolding,
     };
     const parts = { log: undefined, life: this.#openLife(), onClosed() {} };
     return connectTo(reference, session, parts, { ...clock, wallMs });
@@ -255,7 +255,7 @@ export class Application {
     };
     const runJob = async (key: string): Promise<void> => {
       let token = 0;
-      const { ran } = await client.once('payroll', { key, wait: 1000, keep: KEEP_MS }, (lock) => {
+      const { ran } = await client.once('payroll', { key, wait: 1000, keep: period(KEEP_MS) }, (lock) => {
         token = lock.token;
         history.jobRuns(host, key, lock);
         return hold(lock);

@@ -14,7 +14,6 @@ const OF_STARTS = [
   'warning LOCKD_SCHEDULE_NEW_CLUSTER',
   'warning LOCKD_CREATING_CLUSTER',
 ];
-const OF_INTERRUPTIONS = ['error LOCKD_LOST', 'warning LOCKD_RESULT_UNRECORDED'];
 /** No fault causes these, or an error without one of lockd's codes. */
 const OF_MISTAKES = [
   'error LOCKD_DEADLOCK',
@@ -36,14 +35,11 @@ export class JournalChecks {
   readonly #jobs = new Map<Cluster, JobCheck>();
   readonly #gaps: GapCheck;
   readonly #messages: MessageCheck;
-  readonly #tracksHolding: boolean;
-  readonly #stopping = new Set<string>();
   /** Those of all scenarios so far, because a call or a session can fail long after its fault. */
   #causes: readonly Cause[] | undefined = [];
   #hasBegun = false;
 
-  constructor(parts: RunParts & { readonly judge: Judge }, ttlMs: number, stretch: number, tracksHolding: boolean) {
-    this.#tracksHolding = tracksHolding;
+  constructor(parts: RunParts & { readonly judge: Judge }, ttlMs: number, stretch: number) {
     this.#parts = parts;
     this.#gaps = new GapCheck(ttlMs * 1e6, stretch);
     this.#messages = new MessageCheck(0, ttlMs * 1e6);
@@ -67,8 +63,7 @@ export class JournalChecks {
     const entry: Stamped = { ...unstamped, by, atNs: 1000 * world.nowUs };
     if (entry.type !== 'held') trace.event(world.nowUs, by, 'journals', () => JSON.stringify(unstamped));
     if (!this.#hasBegun) return;
-    if (entry.type === 'stopping') this.#stopping.add(by);
-    if (entry.type !== 'message' || this.#needsCause(by, entry.kind)) this.#messages.add(entry);
+    if (entry.type !== 'message' || this.#needsCause(entry.kind)) this.#messages.add(entry);
     if (this.#causes !== undefined) this.#gaps.add(entry);
     if (session === 0 || judge.hasForked) return;
     const cluster = judge.clusterAt(session);
@@ -84,13 +79,7 @@ export class JournalChecks {
     requirePassed(verdicts);
   }
 
-  /** Without `trackHolding`, all running jobs count as interrupted once `close()` aborts any signal, such as a term's. */
-  #isUntrackedDrain(by: string): boolean {
-    return !this.#tracksHolding && this.#stopping.has(by);
-  }
-
-  #needsCause(by: string, kind: string): boolean {
-    if (OF_INTERRUPTIONS.includes(kind) && this.#isUntrackedDrain(by)) return false;
+  #needsCause(kind: string): boolean {
     if (this.isOrderly) return !OF_STARTS.includes(kind);
     return OF_MISTAKES.includes(kind) || /^(?:error|onError) (?!LOCKD_)/.test(kind);
   }
@@ -103,8 +92,7 @@ export class JournalChecks {
     const { by, atNs } = entry;
     // The call that has failed may be the one that records a result.
     const hasFailed = entry.type === 'message' && !entry.kind.startsWith('warning') && !this.isOrderly;
-    const mayRepeat = hasFailed || (entry.type === 'finished' && this.#isUntrackedDrain(by));
-    if (mayRepeat) jobs.add({ type: 'session-lost', by, atNs });
+    if (hasFailed) jobs.add({ type: 'session-lost', by, atNs });
     jobs.add(entry);
   }
 }

@@ -58,7 +58,6 @@ export class Witness extends LoneClient<WitnessContext> {
           clock: new ClientClock(world, process),
           random: clientRandom(chance),
           sessionTtl: ttlMs,
-          trackHolding: false,
         });
         if (this.anchor?.held !== true)
           this.anchor = await this.#client.acquire(`anchor ${this.#sessions}`, { wait: 1000 });

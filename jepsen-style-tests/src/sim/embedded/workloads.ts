@@ -44,8 +44,6 @@ interface Worker extends Candidate {
 export class Workloads {
   readonly checks: JournalChecks;
   readonly isBusy: boolean;
-  /** Only some seeds use `trackHolding`. */
-  readonly tracksHolding: boolean;
   readonly progress: WorkProgress = { servedNs: 0, workedNs: {} };
   /**
    * The journal of the process that has last read its wall clock. All simulated processes share the SDK's warnings, but
@@ -70,9 +68,8 @@ export class Workloads {
     this.#parts = parts;
     this.#hasLanes = seed % 8 === 0;
     this.isBusy = seed % 8 === 7;
-    this.tracksHolding = this.#hasLanes || this.isBusy;
     this.#stretch = this.isBusy ? STRETCH.busy : STRETCH.usual;
-    this.checks = new JournalChecks(parts, ttlMs, this.#stretch, this.tracksHolding);
+    this.checks = new JournalChecks(parts, ttlMs, this.#stretch);
   }
 
   /** The number of processes that have had a session, and are not closing. */
@@ -154,7 +151,6 @@ export class Workloads {
       progress: this.progress,
       stretch: this.#stretch,
       restMs: (meanMs) => this.#untilBurstMs(meanMs, random),
-      tracksHolding: this.tracksHolding,
       isOperator: () => {
         if (this.#operator?.isAlive !== true) this.#operator = process;
         return this.#operator === process;

@@ -1,5 +1,6 @@
 import { type HeldLock, LockdError } from '@lockd/client';
 import { Chance, type SimulatedProcess } from '@lockd/raft/testing';
+import { period } from '../../periods.ts';
 import { connectSimulated } from '../service/connect-simulated.ts';
 import { LoneClient, type LoneContext } from '../service/lone-client.ts';
 import type { JobBook } from '../service/restores/job-book.ts';
@@ -94,7 +95,7 @@ export class WorkerClient extends LoneClient<ClientContext> {
             await time.sleep(chance.between(200, 2_000), lock.signal);
           });
           const job = `job ${chance.between(1, jobs.size + 2)}`;
-          const options = { key: job, wait: TIMEOUT_MS, keep: KEEP_MS };
+          const options = { key: job, wait: TIMEOUT_MS, keep: period(KEEP_MS) };
           const { ran } = await client.once('jobs', options, (lock) => jobs.runs(this.host, job, lock));
           jobs.done(job, judge.truth.index);
           counters.add(ran ? 'job done' : 'job was done already');

@@ -1,11 +1,12 @@
 import type { HeldLock, LockClient } from '@lockd/client';
+import { durationMs } from '@lockd/client/portable';
 import { keyHashOf } from 'lockd/service';
 import type { CallRecord, OutcomeCheck } from './outcome-check.ts';
 
 type Method = (...args: unknown[]) => unknown;
 type Describe = (args: readonly unknown[]) => readonly [subject: readonly unknown[], leaseMs?: number];
 
-const ACQUIRES = ['acquire', 'tryAcquire', 'tryLock', 'withLock', 'acquireAll', 'withAll', 'once', 'cronJob'] as const;
+const ACQUIRES = ['acquire', 'tryLock', 'withLock', 'acquireAll', 'withAll', 'once', 'cronJob'] as const;
 
 /**
  * Reports each call that changes the lock table to an `OutcomeCheck`, whichever workload makes it. It replaces methods,
@@ -24,12 +25,12 @@ export class CallSpy {
     this.#watch(client, 'resetCompletion', named('reset-completion'));
     this.#watch(client, 'revokePermit', named('revoke-permit'));
     this.#watch(client.keyed, 'acquire', ([name, options]) => {
-      const { key, lease } = options as { readonly key: string; readonly lease: number };
+      const { key, lease } = options as { readonly key: string; readonly lease: unknown };
       return keyed('keyed-acquire')([name, key, lease]);
     });
     this.#watch(client.keyed, 'extend', keyed('keyed-extend'));
     this.#watch(client.keyed, 'release', keyed('keyed-release'));
-    const permits = { acquire: 'acquire', tryAcquire: 'acquire', withPermit: 'acquire', setLimit: 'set-limit' };
+    const permits = { acquire: 'acquire', tryPermit: 'acquire', withPermit: 'acquire', setLimit: 'set-limit' };
     this.#watchResults(client, 'semaphore', permits);
     this.#watchResults(client, 'latch', { countDown: 'count-down', reset: 'reset-latch' });
     this.#watchResults(client, 'election', { run: 'acquire' });
@@ -94,7 +95,7 @@ function named(type: string): Describe {
 }
 
 function keyed(type: string): Describe {
-  return ([name, key, leaseMs]) => [[type, keyHashOf([name as string], key as string)], Number(leaseMs)];
+  return ([name, key, lease]) => [[type, keyHashOf([name as string], key as string)], durationMs(lease) ?? Number.NaN];
 }
 
 function replace<Target extends object>(

@@ -31,7 +31,6 @@ export async function connectSimulated(
     clock: new ClientClock(world, process),
     random: clientRandom(chance),
     sessionTtl: ttlMs,
-    trackHolding: false,
     ...options,
     transport: new TransportTap(transport, {}, { nowNs: () => 1000 * world.nowUs }, [check]),
   });

@@ -2,6 +2,7 @@
  * Leases of minutes, whose holders never release them, under leaders that last seconds. A waiter for each name shows
  * when the lease has ended. That must be neither before its holder stops relying on it, nor after its documented bound.
  */
+
 import type { LockClient } from '@lockd/client';
 import { withGrace } from '@lockd/client/protocol';
 import { redisForLocks } from '@lockd/client/redis';
@@ -10,6 +11,7 @@ import { Chance, SimulatedProcess } from '@lockd/raft/testing';
 import { clientUrlOf, Internet, LATEST_LEVEL } from 'lockd/service';
 import type { Exemption } from '../../checker/exemptions.ts';
 import { latestEndNs, UNCERTAIN_AGE_NS } from '../../checker/expiry-bound.ts';
+import { period } from '../../periods.ts';
 import { RaftChecker } from '../raft/checker.ts';
 import { SECOND_US } from '../raft/member-faults.ts';
 import type { InjectedFault, Print, SimulationRequest, SimulationResult } from '../simulation.ts';
@@ -227,8 +229,8 @@ class LongLeases implements Run {
 /** Takes the lock, and returns the call that extends it, if there is one. */
 async function acquire(client: LockClient, { kind, name }: Lease, lengthMs: number): Promise<Lease['extend']> {
   if (kind === 'keyed') {
-    const { key } = await client.keyed.acquire(name, { key: `the key of the lock ${name}`, lease: lengthMs });
-    return (ms) => client.keyed.extend(name, key, ms);
+    const { key } = await client.keyed.acquire(name, { key: `the key of the lock ${name}`, lease: period(lengthMs) });
+    return (ms) => client.keyed.extend(name, key, period(ms));
   }
   if (kind === 'Redis key') {
     type Command = (...args: readonly (string | number)[]) => Promise<unknown>;

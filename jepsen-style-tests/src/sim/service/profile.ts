@@ -46,10 +46,7 @@ export interface ServiceProfile {
   /** How many lanes (concurrent workload loops) each client runs. */
   readonly lanesPerClient: number;
   readonly ttlMs: number;
-  /**
-   * Whether clients also run the workload that combines all SDK features. It needs `trackHolding`, which slows down
-   * every promise in the process.
-   */
+  /** Whether clients also run the workload that combines all SDK features. */
   readonly isMixed: boolean;
   /** Whether nodes are upgraded and rolled back during the run. */
   readonly isUpgrade: boolean;

@@ -5,7 +5,7 @@ import type { Hold } from './hold.ts';
 const MAX_TRACKED = 1000;
 
 /**
- * Detects held locks whose object was garbage-collected, as after `if (await client.tryAcquire(name))`. They are not
+ * Detects held locks whose object was garbage-collected, as after `if (await client.tryLock(name))`. They are not
  * released, because scripts may rely on them until `close()`. A client that then waits for such a lock gets a warning.
  */
 export class ForgottenLocks {

@@ -1,3 +1,5 @@
+import { isError } from '../support/thrown.ts';
+
 /**
  * Returns a predicate for addresses that nodes advertise. If all configured endpoints use `wss://`, it rejects others,
  * so that credentials are never sent without TLS.
@@ -22,7 +24,7 @@ export function withoutSecrets(endpoint: string): string {
 
 /** Returns the message of an error that the platform threw for `endpoint`, with any secrets in that address removed. */
 export function addressFailure(error: unknown, endpoint: string): string {
-  const message = error instanceof Error ? error.message : String(error);
+  const message = isError(error) ? error.message : String(error);
   // Use a replacer function: in a replacement string, `$&` would insert the original address with its secrets.
   return message.replaceAll(endpoint, () => withoutSecrets(endpoint));
 }

@@ -9,6 +9,7 @@ import {
 } from '@lockd/client';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { HeldLock } from '../../src/api/held-lock.ts';
+import { AS_IN_BROWSER } from '../../src/api/holding.ts';
 import { connected, outcome, soon } from '../support/setup.ts';
 
 afterEach(() => {
@@ -113,8 +114,8 @@ describe('withLock', () => {
     for (const message of cluster.sent('acquire')) expect(message[7]).toBeNull();
   });
 
-  test('with trackHolding: false, a nested withLock() does not report the outer lock to the server', async () => {
-    const { world, cluster, client } = await connected({ trackHolding: false });
+  test('without async context, a nested withLock() does not report the outer lock to the server', async () => {
+    const { world, cluster, client } = await connected(AS_IN_BROWSER);
     const running = client.withLock('a', () => client.withLock('b', async () => {}));
     await world.settle();
     await running;
@@ -383,10 +384,10 @@ describe('acquireAll, semaphores and once', () => {
     const { world, cluster, client } = await connected();
     const semaphore = client.semaphore('api', 2 as never);
     const first = await soon(world, semaphore.acquire());
-    const second = await soon(world, semaphore.tryAcquire());
-    const third = await soon(world, semaphore.tryAcquire({ minHold: '1s' }));
+    const second = await soon(world, semaphore.tryPermit());
+    const third = await soon(world, semaphore.tryPermit({ minHold: '1s' }));
     expect(first.slot).toBe(1);
-    expect([second.ok, third.ok]).toEqual([true, false]);
+    expect([second?.held, third]).toEqual([true, undefined]);
     expect(cluster.sent('acquire')[2]?.[7]).toEqual({ permits: 2, minHoldMs: 1000, confirms: true });
     const running = semaphore.withPermit(() => 'ran');
     await soon(world, first.release());
@@ -414,7 +415,7 @@ describe('acquireAll, semaphores and once', () => {
     expect(await first).toEqual({ ran: true, value: 'ran' });
     expect([cluster.sent('release'), cluster.holder('nightly')]).toEqual([[], undefined]);
     expect(cluster.sent('complete')[0]?.slice(4)).toEqual([1, 'monday', 3_600_000, true]);
-    const second = client.once('nightly', { key: 'monday' }, () => 'again');
+    const second = client.once('nightly', { key: 'monday', keep: '1d' }, () => 'again');
     await world.settle();
     expect(await second).toEqual({ ran: false });
   });
@@ -434,7 +435,9 @@ describe('acquireAll, semaphores and once', () => {
 
   test('once() does not record the job as done if its callback throws', async () => {
     const { world, cluster, client } = await connected();
-    const failing = outcome(client.once('nightly', { key: 'monday' }, () => Promise.reject(new Error('no'))));
+    const failing = outcome(
+      client.once('nightly', { key: 'monday', keep: '1d' }, () => Promise.reject(new Error('no'))),
+    );
     await world.settle();
     expect(failing.state).toBe('rejected');
     expect(cluster.sent('complete')).toEqual([]);
@@ -447,7 +450,7 @@ describe('acquireAll, semaphores and once', () => {
       cluster.endSession(message[1], true);
       return true;
     };
-    const paying = outcome(client.once('pay', { key: 'order 7' }, () => 'paid'));
+    const paying = outcome(client.once('pay', { key: 'order 7', keep: '1d' }, () => 'paid'));
     await world.settle();
     expect(paying.error).toMatchObject({ code: 'LOCKD_LOST', retryable: false });
   });
@@ -460,7 +463,7 @@ describe('acquireAll, semaphores and once', () => {
       connection.push(['ok', session, seq, null], ['ended', session, handle, 'stolen']);
       return true;
     };
-    const paying = outcome(client.once('pay', { key: 'order 7' }, () => 'paid'));
+    const paying = outcome(client.once('pay', { key: 'order 7', keep: '1d' }, () => 'paid'));
     await world.settle();
     expect(paying.value).toEqual({ ran: true, value: 'paid' });
   });
@@ -468,7 +471,7 @@ describe('acquireAll, semaphores and once', () => {
   test('a waiting once() does not run its callback if another client finishes the job with the same key', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('nightly');
-    const waiting = outcome(client.once('nightly', { key: 'monday' }, () => 'ran'));
+    const waiting = outcome(client.once('nightly', { key: 'monday', keep: '1d' }, () => 'ran'));
     await world.settle();
     cluster.complete('nightly', 'monday');
     free();
@@ -479,7 +482,7 @@ describe('acquireAll, semaphores and once', () => {
   test('a waiting once() does not run its callback if another client finished the job and the notification was lost', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('nightly');
-    const waiting = outcome(client.once('nightly', { key: 'monday' }, () => 'ran'));
+    const waiting = outcome(client.once('nightly', { key: 'monday', keep: '1d' }, () => 'ran'));
     await world.settle();
     cluster.isMute = true;
     cluster.complete('nightly', 'monday');
@@ -495,7 +498,7 @@ describe('acquireAll, semaphores and once', () => {
     const lock = client.acquire('a', {
       mode: 'shared',
       maxHold: '1m',
-      minHold: 10,
+      minHold: '10ms',
       lockDelay: '2s',
       metadata: { why: 'test' },
       lease: '10s',
@@ -691,7 +694,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     const [semaphore, latch] = [client.semaphore('api', { limit: 5 }), client.latch('import', { count: 2 })];
     const calls = [
       semaphore.acquire(3 as never),
-      semaphore.tryAcquire('5s' as never),
+      semaphore.tryPermit('5s' as never),
       semaphore.withPermit(() => 1, 3 as never),
       latch.wait('1h' as never),
     ].map((call: Promise<unknown>) => outcome(call));
@@ -707,7 +710,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     const { client } = await connected();
     const run = (): number => 1;
     const latch = client.latch('import', { count: 2 });
-    await expect(client.once('job', { key: '' }, run)).rejects.toThrow('`key` must not be empty');
+    await expect(client.once('job', { key: '', keep: '1d' }, run)).rejects.toThrow('`key` must not be empty');
     await expect(client.cronJob('job', { key: 'x'.repeat(600) }, run)).rejects.toThrow(
       /^`key` must be at most 512 bytes/,
     );
@@ -766,7 +769,7 @@ describe('invalid arguments are rejected with a helpful message', () => {
     const { world, cluster, client } = await connected();
     const semaphore = client.semaphore('api', { limit: 2 });
     const calls = [
-      client.once('a', { key: 'monday' }, undefined as never),
+      client.once('a', { key: 'monday', keep: '1d' }, undefined as never),
       client.withLock('a', undefined as never),
       semaphore.withPermit({ wait: 0 }, undefined as never),
     ].map(outcome);

@@ -7,7 +7,7 @@ describe('release({ permits })', () => {
   test.each([4, 7, 0, '6', Number.NaN])(
     'release() with the option `permits: %j` rejects and releases nothing if six semaphore permits were acquired together',
     async (permits) => {
-      const { world, cluster, client } = await connected({ strict: true });
+      const { world, cluster, client } = await connected();
       const permit = await soon(world, client.semaphore('s', { limit: 10 }).acquire({ permits: 6 }));
       await expect(permit.release({ permits: permits as number })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
       await world.settle();
@@ -100,7 +100,7 @@ test("withLock rejects with the callback's error even if that error's causes for
 
 test.each(['once', 'cronJob'] as const)('%s explains how to convert a `key` that is not a string', async (call) => {
   const { client } = await connected();
-  const run = (key: unknown) => client[call]('a', { key: key as string }, () => {});
+  const run = (key: unknown) => client[call]('a', { key: key as string, keep: '1d' }, () => {});
   await expect(run(7)).rejects.toThrow(`the \`key\` of \`${call}\` must be a string, not number: pass String(key)`);
   await expect(run(new Date(0))).rejects.toThrow('toISOString()');
   await expect(run(undefined)).rejects.toThrow('needs a `key`');

@@ -15,6 +15,7 @@ test('election.run() campaigns again after it loses leadership, and resigns when
     client.election('cron').run(async (term) => {
       tokens.push(term.token);
       if (tokens.length === 1) await untilTold(term);
+      else await term.release();
       return 'done';
     }),
   );
@@ -31,7 +32,7 @@ test('election.run() campaigns again after it loses leadership, and resigns when
 test('election.run() keeps campaigning while the cluster is unavailable', async () => {
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('cron');
-  const running = outcome(client.election('cron').run(() => 'elected'));
+  const running = outcome(client.election('cron').run((term) => term.release().then(() => 'elected')));
   await world.settle();
   for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
   await world.advance(60_000);

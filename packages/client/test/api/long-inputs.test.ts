@@ -23,7 +23,7 @@ test.each<[string, () => unknown, string]>([
   ['interval', () => tickTimesOf(`@every ${LONG}`, 'UTC', NOW), 'needs an interval'],
   ['time zone', () => tickTimesOf('@daily', LONG, NOW), 'not a known time zone'],
   ['duration', () => checkDuration(LONG, '`lease`', 0), '`lease` must be a number'],
-  ['option name', () => checkOptions('acquire', { [LONG]: 1 }, true), 'the options are'],
+  ['option name', () => checkOptions('acquire', { [LONG]: 1 }), 'the options are'],
   ['metadata key', () => checkMetadata({ [LONG]: 1 as never }), 'must be strings'],
 ])('the error for a long %s has the rule, and only a part of the input', (_, call, rule) => {
   expect(call).toThrow(rule);

@@ -3,6 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { HeldLock, LockClient } from '@lockd/client';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { AS_IN_BROWSER } from '../../src/api/holding.ts';
 import { connected, outcome } from '../support/setup.ts';
 
 setFlagsFromString('--expose-gc');
@@ -51,8 +52,8 @@ const SHUTDOWNS: Readonly<Record<string, Shutdown>> = {
  * Runs `count` concurrent `once` jobs inside an election leader, each of which reads its signal, and then shuts down.
  * Returns the memory that they used.
  */
-async function runJobs(count: number, trackHolding: boolean, shutdown: Shutdown): Promise<number> {
-  const { world, cluster, client } = await connected({ trackHolding });
+async function runJobs(count: number, isTracked: boolean, shutdown: Shutdown): Promise<number> {
+  const { world, cluster, client } = await connected(isTracked ? {} : AS_IN_BROWSER);
   let finish = (): void => {};
   const finished = new Promise<void>((resolve) => (finish = resolve));
   let running = 0;
@@ -65,7 +66,9 @@ async function runJobs(count: number, trackHolding: boolean, shutdown: Shutdown)
   const before = heapBytes();
   const term = outcome(
     client.election('leader').run(async ({ signal }) => {
-      await Promise.allSettled(Array.from({ length: count }, (_, id) => client.once(`job:${id}`, { key: 'k' }, job)));
+      await Promise.allSettled(
+        Array.from({ length: count }, (_, id) => client.once(`job:${id}`, { key: 'k', keep: '1d' }, job)),
+      );
       return signal.aborted;
     }),
   );
@@ -80,13 +83,13 @@ async function runJobs(count: number, trackHolding: boolean, shutdown: Shutdown)
   return bytes;
 }
 
-describe.each([true, false])('with trackHolding: %s', (trackHolding) => {
+describe.each([true, false])('with async context: %s', (isTracked) => {
   test.each(Object.entries(SHUTDOWNS))(
     'running 10,000 concurrent once() jobs and shutting down (with %s) costs about ten times as much as for 1,000',
     async (_what, shutdown) => {
       const takeCalls = await callCounter();
       const cost = async (count: number): Promise<{ bytes: number; calls: number }> => ({
-        bytes: await runJobs(count, trackHolding, shutdown),
+        bytes: await runJobs(count, isTracked, shutdown),
         calls: await takeCalls(),
       });
       // The first run also compiles code.

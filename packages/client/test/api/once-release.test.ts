@@ -10,7 +10,7 @@ test('once() keeps its lock until its record is acknowledged, which a release co
     acknowledge = () => connection.push(['ok', session, seq, null]);
     return true;
   };
-  const paying = outcome(client.once('pay', { key: 'order 7' }, () => 'paid'));
+  const paying = outcome(client.once('pay', { key: 'order 7', keep: '1d' }, () => 'paid'));
   await world.settle();
   expect(cluster.sent('release')).toEqual([]);
   acknowledge();

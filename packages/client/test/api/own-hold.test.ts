@@ -47,23 +47,23 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('a nested tryAcquire() of the same lock with `wait: Infinity` rejects with LOCKD_SELF_DEADLOCK', async () => {
+  test('a nested tryLock() of the same lock with `wait: Infinity` rejects with LOCKD_SELF_DEADLOCK', async () => {
     const { world, client } = await connected();
-    const running = outcome(client.withLock('a', () => client.tryAcquire('a', { wait: Number.POSITIVE_INFINITY })));
+    const running = outcome(client.withLock('a', () => client.tryLock('a', { wait: Number.POSITIVE_INFINITY })));
     await world.advance(3100);
     expect(running.error).toMatchObject({ code: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('inside withLock(), acquireAll() of the same lock fails as a self-deadlock, but tryAcquire() with a finite wait reports the lock as busy', async () => {
+  test('inside withLock(), acquireAll() of the same lock fails as a self-deadlock, but tryLock() with a finite wait reports the lock as busy', async () => {
     const { world, client } = await connected();
     const all = outcome(client.withLock('b', () => client.acquireAll(['a', 'b'])));
-    const tried = outcome(client.withLock('c', () => client.tryAcquire('c', { wait: '5s' })));
+    const tried = outcome(client.withLock('c', () => client.tryLock('c', { wait: '5s' })));
     await world.advance(5100);
     expect(all.error).toMatchObject({
       code: 'LOCKD_SELF_DEADLOCK',
       message: expect.stringMatching(/^"b" is already held by .* release the lock first;/),
     });
-    expect(tried.value).toMatchObject({ ok: false });
+    expect(tried).toEqual({ state: 'fulfilled', value: undefined });
   });
 
   test('a nested acquire of the same semaphore is not a self-deadlock, because another holder may release a permit', async () => {

@@ -17,9 +17,9 @@ test('the same name is a different lock for clients with and without the `prefix
   const [own, , several] = await all;
   expect([own.name, own.names, several.names]).toEqual(['a', ['a'], ['b', 'c']]);
   expect(own.toJSON()).toMatchObject({ name: 'a', prefix: PREFIX });
-  const trying = other.tryAcquire(`${PREFIX}a`);
+  const trying = other.tryLock(`${PREFIX}a`);
   await world.settle();
-  expect(await trying).toMatchObject({ ok: false });
+  expect(await trying).toBeUndefined();
 });
 
 test('a client with the `prefix` option adds it to the lock names of every call, and removes it from results', async () => {
@@ -31,7 +31,7 @@ test('a client with the `prefix` option adds it to the lock names of every call,
   };
   void client.semaphore('permits', { limit: 2 }).acquire();
   void client.election('leader').run(() => new Promise(() => {}));
-  void client.once('job', { key: '1' }, () => new Promise(() => {}));
+  void client.once('job', { key: '1', keep: '1d' }, () => new Promise(() => {}));
   void client.locks.request('tab', () => new Promise(() => {}));
   void other.acquire('foreign');
   await world.settle();

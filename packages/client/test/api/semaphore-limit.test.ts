@@ -17,13 +17,12 @@ test("a client that requests a higher semaphore limit gets only the current hold
   const { world, cluster, client, permit } = await standing(3);
   const semaphore = client.semaphore('api', { limit: 5 });
   const acquired = outcome(semaphore.acquire());
-  const [third, fourth] = [outcome(semaphore.tryAcquire()), outcome(semaphore.tryAcquire())];
+  const [third, fourth] = [outcome(semaphore.tryPermit()), outcome(semaphore.tryPermit())];
   await world.settle();
-  expect([acquired.value?.slot, third.value, fourth.value]).toMatchObject([2, { ok: true }, { ok: false }]);
+  expect([acquired.value?.slot, third.value?.held, fourth]).toEqual([2, true, { state: 'fulfilled' }]);
   expect(semaphore.limit).toBe(5);
 
-  const { lock } = third.value as { readonly lock: HeldLock };
-  for (const each of [permit, acquired.value as HeldLock, lock]) void each.release();
+  for (const each of [permit, acquired.value, third.value]) void each?.release();
   await world.settle();
   const later = outcome(semaphore.acquire());
   await world.settle();

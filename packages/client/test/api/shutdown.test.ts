@@ -1,5 +1,6 @@
 import type { HeldLock, LockClient } from '@lockd/client';
 import { describe, expect, test, vi } from 'vitest';
+import { AS_IN_BROWSER } from '../../src/api/holding.ts';
 import { Hold } from '../../src/locks/hold.ts';
 import { connected, outcome, soon } from '../support/setup.ts';
 
@@ -24,7 +25,7 @@ const CALLS: readonly [string, string, (client: LockClient, body: (lock: HeldLoc
   [
     ['withLock', 'a', (client, body) => client.withLock('a', body)],
     ['withPermit', 'a', (client, body) => client.semaphore('a', { limit: 1 }).withPermit(body)],
-    ['once', 'a', (client, body) => client.once('a', { key: 'monday' }, body)],
+    ['once', 'a', (client, body) => client.once('a', { key: 'monday', keep: '1d' }, body)],
     ['election.run', 'a', (client, body) => client.election('a').run(body)],
     ['locks.request', 'web-locks:a', (client, body) => client.locks.request('a', body as () => unknown)],
   ];
@@ -33,6 +34,7 @@ describe('close()', () => {
   test.each(CALLS)(
     'close() keeps the lock of a running callback of the method %s() until that callback returns',
     async (kind, name, call) => {
+      vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
       const { world, cluster, client } = await connected();
       const job = work();
       const running = outcome(call(client, job.body));
@@ -56,7 +58,7 @@ describe('close()', () => {
     const { world, cluster, client } = await connected();
     const charged = work();
     const running = outcome(
-      client.once('order:7', { key: 'charge' }, async (lock) => {
+      client.once('order:7', { key: 'charge', keep: '1d' }, async (lock) => {
         await charged.body(lock);
         return client.withLock('ledger', async () => (await client.inspect('ledger')).name);
       }),
@@ -90,7 +92,7 @@ describe('close()', () => {
   });
 
   test.each(['outside', 'inside'])(
-    'close() releases a lock from a plain acquire() %s a finished callback after half of `releaseTimeout`, and reports that',
+    'close() ends after half of `releaseTimeout`, and keeps a lock from a plain acquire() %s a finished callback',
     async (where) => {
       const onReleaseError = vi.fn<() => void>();
       const { world, cluster, client } = await connected({ onReleaseError });
@@ -100,29 +102,43 @@ describe('close()', () => {
       );
       const closing = outcome(client.close());
       await world.advance(2499);
-      expect(cluster.holder('bare')).toBeDefined();
+      expect(closing.state).toBe('pending');
       await world.advance(1);
-      expect([closing.state, cluster.holder('bare'), cluster.sessions.size]).toEqual(['fulfilled', undefined, 0]);
+      expect([closing.state, cluster.holder('bare'), cluster.sessions.size]).toEqual([
+        'fulfilled',
+        expect.anything(),
+        1,
+      ]);
       expect(onReleaseError.mock.calls).toMatchObject([
-        [{ code: 'LOCKD_CLOSED', message: expect.stringContaining('released "bare" after waiting 2500 ms') }],
+        [{ code: 'LOCKD_CLOSED', message: expect.stringContaining('"bare" did not finish within 2500 ms') }],
       ]);
     },
   );
 
-  test('close() releases a lock from a plain acquire() while a withLock() callback runs, unless that callback took it', async () => {
-    const { world, cluster, client } = await connected({ onReleaseError: () => {} });
-    const job = work();
-    const acquired = outcome(client.acquire('bare'));
-    void client.withLock('a', (lock) => client.acquire('inner').then(() => job.body(lock)));
-    await world.settle();
-    void client.close();
-    await world.advance(2500);
-    expect([cluster.holder('bare'), (acquired.value as HeldLock).held]).toEqual([undefined, false]);
-    expect([cluster.holder('a'), cluster.holder('inner')]).not.toContain(undefined);
-    job.finish();
-    await world.advance(100);
-    expect(cluster.sessions.size).toBe(0);
-  });
+  test.each([
+    [100, 2400],
+    [3000, 0],
+  ])(
+    'close() keeps a plain lock beside a callback that ends after %i ms, and ends %i ms later',
+    async (workMs, restMs) => {
+      const { world, cluster, client } = await connected({ onReleaseError: () => {} });
+      const job = work();
+      await soon(world, client.acquire('bare'));
+      void client.withLock('a', job.body);
+      await world.settle();
+      const closing = outcome(client.close());
+      await world.advance(workMs);
+      expect(closing.state).toBe('pending');
+      job.finish();
+      await world.settle();
+      await world.advance(restMs);
+      expect([closing.state, cluster.holder('a'), cluster.holder('bare')]).toEqual([
+        'fulfilled',
+        undefined,
+        expect.anything(),
+      ]);
+    },
+  );
 
   test('close() leaves the lock held, and calls onReleaseError, if a withLock() callback outlasts `releaseTimeout`', async () => {
     const reported: unknown[] = [];
@@ -373,12 +389,12 @@ describe('a job that runs at close()', () => {
     step: () => Promise<unknown>,
   ) => Promise<unknown>;
 
-  async function closeDuring(shape: Shape, trackHolding: boolean): Promise<{ error: unknown; completions: number }> {
-    const { world, cluster, client } = await connected({ trackHolding });
+  async function closeDuring(shape: Shape, isTracked: boolean): Promise<{ error: unknown; completions: number }> {
+    const { world, cluster, client } = await connected(isTracked ? {} : AS_IN_BROWSER);
     const step = work();
     let result: ReturnType<typeof outcome> | undefined;
     const once = (job: Body): Promise<unknown> => {
-      const running = client.once('job', { key: 'monday' }, job);
+      const running = client.once('job', { key: 'monday', keep: '1d' }, job);
       result = outcome(running);
       return running;
     };
@@ -410,7 +426,7 @@ describe('a job that runs at close()', () => {
       client.withLock('outer', ({ signal }) => once(() => step().then(() => signal.aborted))),
     'the signal of an earlier acquire': async (client, once, step) => {
       const lock = await client.acquire('outer');
-      return once(() => step().then(() => lock.signal.aborted));
+      return once(() => step().then(() => lock.signal.aborted)).finally(() => lock.release());
     },
   };
   const UNDISTURBED: Readonly<Record<string, Shape>> = {
@@ -419,12 +435,12 @@ describe('a job that runs at close()', () => {
       once(() => client.withLock('inner', (lock) => lock.signal.aborted).then(step)),
   };
 
-  describe.each([true, false])('trackHolding: %s', (trackHolding) => {
+  describe.each([true, false])('async context: %s', (isTracked) => {
     test.each(Object.entries(INTERRUPTED))(
       'close() interrupts a running once() job, which is then not recorded as done, if the job uses an abort signal (%s)',
       async (_what, shape) => {
         vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-        expect(await closeDuring(shape, trackHolding)).toMatchObject({
+        expect(await closeDuring(shape, isTracked)).toMatchObject({
           error: { code: 'LOCKD_LOST', reason: 'client-closed', lockName: 'job' },
           completions: 0,
         });
@@ -434,7 +450,7 @@ describe('a job that runs at close()', () => {
     test.each(Object.entries(UNDISTURBED))(
       'a once() job that finishes during close() is still recorded as done (the job uses %s)',
       async (_what, shape) => {
-        expect(await closeDuring(shape, trackHolding)).toEqual({ error: undefined, completions: 1 });
+        expect(await closeDuring(shape, isTracked)).toEqual({ error: undefined, completions: 1 });
       },
     );
   });
@@ -465,7 +481,7 @@ test('calls that are not awaited cause no unhandled rejection on close() or when
   vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const { world, cluster, client } = await connected();
   cluster.occupy('busy');
-  void client.semaphore('full', { limit: 1 }).acquire();
+  void client.semaphore('full', { limit: 1 }).withPermit((permit) => untilTold(permit));
   const { signal } = new AbortController();
   const controller = new AbortController();
   const untilTold = (lock: HeldLock): Promise<void> =>
@@ -474,7 +490,7 @@ test('calls that are not awaited cause no unhandled rejection on close() or when
     void client.acquire('busy', options);
     void client.withLock('busy', options, () => {});
     void client.semaphore('full', { limit: 1 }).withPermit(() => {}, options);
-    void client.once('busy', { ...options, key: 'monday' }, () => {});
+    void client.once('busy', { keep: '1d', ...options, key: 'monday' }, () => {});
   }
   void client.election('busy').run(() => {});
   void client.election('cron').run(untilTold);

@@ -18,12 +18,11 @@ async function setUp() {
 
 test.each<[string, string, (client: LockClient) => (...args: never[]) => Promise<unknown>]>([
   ['acquire', 'withLock(name, options, fn)', (client) => client.acquire.bind(client, 'a')],
-  ['tryAcquire', 'withLock(name, { wait: 0 }, fn)', (client) => client.tryAcquire.bind(client, 'a')],
   ['tryLock', 'withLock(name, { wait: 0 }, fn)', (client) => client.tryLock.bind(client, 'a')],
   ['acquireAll', 'withAll(names, options, fn)', (client) => client.acquireAll.bind(client, ['a'])],
   ['keyed.acquire', 'withLock(name, options, fn)', ({ keyed }) => keyed.acquire.bind(keyed, 'a')],
   ['semaphore.acquire', 'withPermit(options, fn)', (client) => ofSemaphore(client, 'acquire')],
-  ['semaphore.tryAcquire', 'withPermit({ wait: 0 }, fn)', (client) => ofSemaphore(client, 'tryAcquire')],
+  ['tryPermit', 'withPermit({ wait: 0 }, fn)', (client) => ofSemaphore(client, 'tryPermit')],
 ])('%s refuses a function, takes no lock, and suggests %s', async (call, advice, methodOf) => {
   const { world, cluster, client, warnings } = await setUp();
   const fn = vi.fn<() => void>();
@@ -36,7 +35,14 @@ test.each<[string, string, (client: LockClient) => (...args: never[]) => Promise
   expect([cluster.holder('a'), fn.mock.calls, warnings()]).toEqual([undefined, [], []]);
 });
 
-function ofSemaphore(client: LockClient, call: 'acquire' | 'tryAcquire'): () => Promise<unknown> {
+/** A leader that returns is refused unless it has read its signal. The result has the parameter count of `body`. */
+function readingSignal<Work extends Body>(body: Work): Work {
+  return new Proxy(body, {
+    apply: (target, self, args: [HeldLock]) => args[0].signal && Reflect.apply(target, self, args),
+  });
+}
+
+function ofSemaphore(client: LockClient, call: 'acquire' | 'tryPermit'): () => Promise<unknown> {
   const semaphore = client.semaphore('a', { limit: 2 });
   return semaphore[call].bind(semaphore);
 }
@@ -88,10 +94,10 @@ describe.each<[string, (client: LockClient, name: string, body: () => unknown) =
   ['withLock', (client, name, body) => client.withLock(name, body)],
   ['withAll', (client, name, body) => client.withAll([name, 'other'], body)],
   ['withPermit', (client, name, body) => client.semaphore(name, { limit: 2 }).withPermit(body)],
-  ['once', (client, name, body) => client.once(name, { key: 'k' }, body)],
+  ['once', (client, name, body) => client.once(name, { key: 'k', keep: '1d' }, body)],
   ['cronJob', (client, name, body) => client.cronJob(name, { key: '2027-03-01' }, body)],
   ['schedule', (client, name, body) => client.schedule(name, '@monthly', { timeZone: 'UTC' }, body).runNow()],
-  ['election.run', (client, name, body) => client.election(name).run(body)],
+  ['election.run', (client, name, body) => client.election(name).run(readingSignal(body))],
   ['locks.request', (client, name, body) => client.locks.request(name, body)],
 ])('%s', (call, run) => {
   test.each<[string, string, Body]>([
@@ -153,7 +159,7 @@ describe('a leader', () => {
   test('whose function has returned unasked warns once, and its signal aborts', async () => {
     const { world, client, warnings } = await setUp();
     const terms: HeldLock[] = [];
-    for (const name of ['a', 'a', 'b']) outcome(client.election(name).run((term) => void terms.push(term)));
+    for (const name of ['a', 'a', 'b']) outcome(client.election(name).run((term) => terms.push(term) && term.signal));
     await world.settle();
     expect(warnings()).toEqual([
       expect.stringMatching(/^LOCKD_LEADER_RETURNED .* "a" has returned.*await term.release/),
@@ -252,7 +258,7 @@ test('the warning of an unrecorded result is printed before close() resolves, wh
     }),
   );
   cluster.intercept = (_, [type]) => type === 'complete';
-  client.once('a', { key: 'k' }, nothing).catch(nothing);
+  client.once('a', { key: 'k', keep: '1d' }, nothing).catch(nothing);
   await world.settle();
   const closing = client.close().then(() => isPrinted);
   await world.advance(6000);

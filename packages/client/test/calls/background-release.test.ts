@@ -37,7 +37,7 @@ describe('awaitRelease: false', () => {
   test.each<[string, (client: LockClient) => Promise<unknown>]>([
     [
       'a job that has extended its lock',
-      (client) => client.once('a', { key: 'k', lease: '1m' }, (lock) => lock.extend('1m')),
+      (client) => client.once('a', { key: 'k', keep: '1d', lease: '1m' }, (lock) => lock.extend('1m')),
     ],
     ['an election', (client) => client.election('a').run(() => 7)],
     ['a Web Lock', (client) => client.locks.request('a', () => 7)],
@@ -161,19 +161,19 @@ describe('awaitRelease: false', () => {
     expect(result.error).toMatchObject({ code: 'LOCKD_CONFLICT' });
   });
 
-  test("with awaitRelease: false, tryAcquire() waits for all of the client's pending releases of that lock", async () => {
+  test("with awaitRelease: false, tryLock() waits for all of the client's pending releases of that lock", async () => {
     const scene = await inBackground();
     const { client } = scene;
     refuseOneRelease(scene);
     const readers = outcome(Promise.all([1, 2].map(() => client.withLock('a', { mode: 'shared' }, () => {}))));
     await scene.world.settle();
     expect([readers.state, scene.cluster.table.inspect('a')?.holderCount]).toEqual(['fulfilled', 1]);
-    const tried = outcome(client.tryAcquire('a'));
+    const tried = outcome(client.tryLock('a'));
     await scene.world.advance(2000);
-    expect(tried.value?.ok).toBe(true);
+    expect(tried.value?.held).toBe(true);
   });
 
-  test('with awaitRelease: false, a later acquire() does not overtake a tryAcquire() that waits for a pending release', async () => {
+  test('with awaitRelease: false, a later acquire() does not overtake a tryLock() that waits for a pending release', async () => {
     const scene = await inBackground();
     const { client } = scene;
     refuseOneRelease(scene);
@@ -181,13 +181,13 @@ describe('awaitRelease: false', () => {
       client
         .withLock('a', () => {})
         .then(() => {
-          const first = client.tryAcquire('a');
+          const first = client.tryLock('a');
           outcome(client.acquire('a'));
           return first;
         }),
     );
     await scene.world.advance(2000);
-    expect(tried.value?.ok).toBe(true);
+    expect(tried.value?.held).toBe(true);
   });
 
   test('with awaitRelease: false, a pending release does not delay requests for other locks, or status()', async () => {
@@ -195,10 +195,10 @@ describe('awaitRelease: false', () => {
     const { client } = scene;
     ignoreReleases(scene);
     const results = outcome(
-      client.withLock('a', () => {}).then(() => Promise.all([client.tryAcquire('b'), client.status()])),
+      client.withLock('a', () => {}).then(() => Promise.all([client.tryLock('b'), client.status()])),
     );
     await scene.world.settle();
-    expect(results.value?.[0].ok).toBe(true);
+    expect(results.value?.[0]?.held).toBe(true);
   });
 
   test('with awaitRelease: false, calls behind an unacknowledged release still time out, and onReleaseError is called', async () => {
@@ -207,7 +207,7 @@ describe('awaitRelease: false', () => {
     const { client } = scene;
     ignoreReleases(scene);
     const results = outcome(
-      client.withLock('a', () => {}).then(() => Promise.allSettled([client.tryAcquire('a'), client.inspect('a')])),
+      client.withLock('a', () => {}).then(() => Promise.allSettled([client.tryLock('a'), client.inspect('a')])),
     );
     await scene.world.advance(500);
     const notSent = { reason: { outcome: 'not-applied' } };

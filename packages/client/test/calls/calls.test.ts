@@ -11,7 +11,6 @@ interface Options {
 
 /** Every call that a healthy cluster responds to immediately. */
 const CALLS: readonly [string, (client: LockClient, lock: HeldLock, options: Options) => Promise<unknown>][] = [
-  ['tryAcquire', (client, _lock, options) => client.tryAcquire('b', options)],
   ['tryLock', (client, _lock, options) => client.tryLock('b', options)],
   ['acquire', (client, _lock, options) => client.acquire('b', options)],
   ['inspect', (client, _lock, options) => client.inspect('b', options)],
@@ -108,11 +107,6 @@ describe('tryLock', () => {
     free();
     await world.settle();
     expect(calls[2]?.value).toMatchObject({ name: 'busy', held: true });
-  });
-
-  test('tryLock() rejects an unknown option, even with `strict: false`', async () => {
-    const { client } = await connected({ strict: false });
-    await expect(client.tryLock('a', { ttl: 5000 } as never)).rejects.toThrow(/no option `ttl`: did you mean `lease`/);
   });
 });
 

@@ -324,7 +324,7 @@ describe('under random faults', () => {
         else if (action === 'elect') cluster.elect(pick([endpoint, endpoint, undefined]));
         else if (action === 'break') cluster.breakConnections();
         else if (action === 'belief') cluster.believe(endpoint, pick([undefined, ...cluster.endpoints]));
-        else void outcome(client.tryAcquire(`k${step}`));
+        else void outcome(client.tryLock(`k${step}`));
         await world.advance(pick([0, 50, 400, 1500]));
         most = Math.max(most, cluster.connections.size);
       }

@@ -35,13 +35,13 @@ test.each([
 
 test.each<[string, number, (client: LockClient) => Promise<unknown>]>([
   ['withLock', 70, (client) => client.withLock('a', () => {})],
-  ['once', 70, (client) => client.once('a', { key: 'k' }, () => {})],
+  ['once', 70, (client) => client.once('a', { key: 'k', keep: '1d' }, () => {})],
   ['a semaphore', 70, (client) => client.semaphore('a', { limit: 2 }).acquire()],
   ['a latch', 70, (client) => client.latch('a', { count: 1 }).wait()],
   ['keyed.acquire', 71, (client) => client.keyed.acquire('a', { lease: '1m' })],
   ['a set wait', 30, (client) => client.acquire('a', { wait: '30s' })],
   ['a set timeout', 5, (client) => client.acquire('a', { timeout: '5s' })],
-  ['tryAcquire', 10, (client) => client.tryAcquire('a')],
+  ['tryLock', 10, (client) => client.tryLock('a')],
 ])('with a pause of 40 s, %s fails after %i s', async (_, seconds, call) => {
   const { world, opening } = startInPod(40_000, { background: true });
   expect(await secondsUntilFailure(world, call(await opening))).toBe(seconds);

@@ -45,7 +45,7 @@ describe('a client whose token is not accepted any more', () => {
     asksFor(cluster, 'new');
     cluster.breakConnections();
     const asked = [
-      outcome(client.tryAcquire('a')),
+      outcome(client.tryLock('a')),
       outcome(client.acquire('a', { wait: '1s' })),
       outcome(client.inspect('a')),
     ];

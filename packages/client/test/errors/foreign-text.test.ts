@@ -2,7 +2,7 @@ import type { AddressInfo } from 'node:net';
 import { connect, LockdError, LockLost } from '@lockd/client';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
-import { checkOptions } from '../../src/api/options/known-options.ts';
+import { checkOptions, warnOfCloseOptions } from '../../src/api/options/known-options.ts';
 import { parseHello } from '../../src/protocol/index.ts';
 import { connected } from '../support/setup.ts';
 
@@ -36,8 +36,8 @@ describe('an error of the SDK', () => {
 
   test('errors and warnings escape terminal control codes in the name of an unknown option', () => {
     const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    checkOptions('connect', { '\u009b31m': 1 }, false);
-    expect(() => checkOptions('connect', { '\u009b31m': 1 }, true)).toThrow('no option `\\u009b31m`');
+    warnOfCloseOptions({ '\u009b31m': 1 });
+    expect(() => checkOptions('connect', { '\u009b31m': 1 })).toThrow('no option `\\u009b31m`');
     expect(warnings.mock.calls).toMatchObject([[expect.stringContaining('no option `\\u009b31m`'), {}]]);
     warnings.mockRestore();
   });

@@ -152,7 +152,7 @@ describe('a call that is sent again', () => {
   test('has the outcome `unknown` if its keyed lock was granted, and has ended since', async () => {
     const scene = await connected();
     const { world, client } = scene;
-    const acquiring = outcome(client.keyed.acquire('a', { key: KEY, lease: 250 }));
+    const acquiring = outcome(client.keyed.acquire('a', { key: KEY, lease: '250ms' }));
     await unnoticed(scene, async () => {
       await world.settle();
       outcome(client.keyed.release('a', KEY));
@@ -190,7 +190,7 @@ describe('a call of several steps has the outcome `unknown`', () => {
     const scene = await connected();
     const { world, cluster, client } = scene;
     const free = cluster.occupy('a');
-    const running = outcome(client.once('a', { key: 'order-1', wait: '2s' }, () => {}));
+    const running = outcome(client.once('a', { key: 'order-1', keep: '1d', wait: '2s' }, () => {}));
     await world.settle();
     // This operation acknowledges the acquire's response, so that the cluster will not remember how it ends.
     await soon(world, client.acquire('b'));
@@ -204,7 +204,7 @@ describe('a call of several steps has the outcome `unknown`', () => {
   });
 
   test.each<[string, (scene: Scene, body: () => void) => Promise<unknown>]>([
-    ['once', ({ client }, body) => client.once('a', { key: 'order-1' }, body)],
+    ['once', ({ client }, body) => client.once('a', { key: 'order-1', keep: '1d' }, body)],
     ['runNow', ({ client }, body) => client.schedule('a', '@yearly', { timeZone: 'UTC' }, body).runNow()],
   ])('if the function of `%s` has run, and its record is refused', async (_name, call) => {
     vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
@@ -217,7 +217,7 @@ describe('a call of several steps has the outcome `unknown`', () => {
   test('if the function of `once` has run, and has released the lock itself', async () => {
     vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     const { world, client } = await connected();
-    const running = outcome(client.once('a', { key: 'order-1' }, (lock) => lock.release()));
+    const running = outcome(client.once('a', { key: 'order-1', keep: '1d' }, (lock) => lock.release()));
     await world.advance(100);
     expect(running.error).toMatchObject({ code: 'LOCKD_NOT_HELD', outcome: 'unknown' });
   });
@@ -252,7 +252,7 @@ describe('a call of several steps has the outcome `unknown`', () => {
       client.election('leader').run(async ({ signal }) => {
         signal.throwIfAborted();
         cluster.loses = ([type]) => type === 'granted';
-        error = await client.once('a', { key: 'order-1' }, () => {}).catch((thrown: unknown) => thrown);
+        error = await client.once('a', { key: 'order-1', keep: '1d' }, () => {}).catch((thrown: unknown) => thrown);
       }),
     );
     await world.settle();

@@ -23,12 +23,10 @@ describe('names and metadata with lone surrogates', () => {
     await world.settle();
     const inspecting = outcome(client.inspect(ODD));
     const listing = outcome(client.list());
-    const trying = outcome(client.tryAcquire(ODD));
     const failing = outcome(client.acquire(ODD, { wait: 0 }));
     await world.settle();
     expect(inspecting.value).toMatchObject({ name: ODD, holders: [{ metadata }] });
     expect(listing.value).toMatchObject([{ name: ODD, holders: [{ metadata }] }]);
-    expect(trying.value).toMatchObject({ ok: false, holder: { metadata } });
     expect(failing.error).toMatchObject({ code: 'LOCKD_BUSY', holder: { metadata } });
   });
 

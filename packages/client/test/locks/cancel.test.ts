@@ -185,7 +185,7 @@ describe('the wait deadline', () => {
     };
     cluster.breakConnections();
     const acquiring = outcome(client.acquire('a', { wait: '2s' }));
-    const trying = outcome(client.tryAcquire('a'));
+    const trying = outcome(client.tryLock('a'));
     await world.advance(10_100);
     expect(String(acquiring.error)).toMatch(/credentials have expired/);
     expect(String(trying.error)).toMatch(/credentials have expired/);
@@ -229,7 +229,7 @@ describe('the wait deadline', () => {
       client.acquireAll(['free', 'a'], { wait }),
       client.acquire('c', { wait }),
     ].map(outcome);
-    const trying = outcome(client.tryAcquire('a', { wait }));
+    const trying = outcome(client.tryLock('a', { wait }));
     await world.advance(2100);
     expect(waits.map(({ error }) => (error as Error).message)).toEqual([
       expect.stringMatching(/held by session \d+ since /),
@@ -238,7 +238,7 @@ describe('the wait deadline', () => {
       expect.stringMatching(/`minHold` keeps it reserved for another \d+ ms\. To wait longer, raise `wait`$/),
     ]);
     expect(waits[1]?.error).toMatchObject({ because: 'holder', holder: { handle: own.handle } });
-    expect(trying.value).toMatchObject({ ok: false, because: 'holder', holder: { handle: 1 } });
+    expect(trying).toEqual({ state: 'fulfilled', value: undefined });
     // Requests that wait for the same lock share one `inspect`. The second `inspect` of `a` belongs to the acquireAll,
     // which first inspected its other lock, `free`.
     expect(cluster.sent('inspect').map(([, , name]) => name)).toEqual(['a', 'b', 'c', 'free', 'a']);
@@ -252,47 +252,47 @@ describe('the wait deadline', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_BUSY', because: 'holder', holder: { handle: 1 } });
   });
 
-  test('tryAcquire() rejects with LOCKD_NO_QUORUM after 10 s if no node is reachable', async () => {
+  test('tryLock() rejects with LOCKD_NO_QUORUM after 10 s if no node is reachable', async () => {
     const { world, cluster, client } = await connected();
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
-    const trying = outcome(client.tryAcquire('a'));
+    const trying = outcome(client.tryLock('a'));
     await world.advance(10_100);
     expect(trying.error).toMatchObject({ code: 'LOCKD_NO_QUORUM' });
   });
 
-  test('tryAcquire() resolves with `ok: false` while the lock is busy, and with the lock once it is free', async () => {
+  test('tryLock() resolves with undefined while the lock is busy, and with the lock once it is free', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
-    const trying = outcome(client.tryAcquire('a'));
+    const trying = outcome(client.tryLock('a'));
     await world.settle();
-    expect(trying.value).toMatchObject({ ok: false, because: 'holder' });
+    expect(trying).toEqual({ state: 'fulfilled', value: undefined });
     free();
-    const again = outcome(client.tryAcquire('a'));
+    const again = outcome(client.tryLock('a'));
     await world.settle();
-    expect(again.value).toMatchObject({ ok: true, lock: { name: 'a', held: true } });
+    expect(again.value).toMatchObject({ name: 'a', held: true });
   });
 
-  test('tryAcquire returns `ok: false` if its wait times out in the queue, but rejects if no node is reachable', async () => {
+  test('tryLock returns undefined if its wait times out in the queue, but rejects if no node is reachable', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
-    const here = outcome(client.tryAcquire('a', { wait: '2s' }));
-    const there = outcome(client.tryAcquire('a', { wait: '2s' }));
+    const here = outcome(client.tryLock('a', { wait: '2s' }));
+    const there = outcome(client.tryLock('a', { wait: '2s' }));
     await world.settle();
     cluster.endWait(cluster.session.id, 2);
     await world.settle();
-    expect(there.value).toMatchObject({ ok: false });
+    expect(there).toEqual({ state: 'fulfilled', value: undefined });
     await world.advance(2100);
-    expect(here.value).toMatchObject({ ok: false });
+    expect(here).toEqual({ state: 'fulfilled', value: undefined });
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
-    const nowhere = outcome(client.tryAcquire('a', { wait: '2s' }));
+    const nowhere = outcome(client.tryLock('a', { wait: '2s' }));
     await world.advance(2100);
     expect(nowhere.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
   });
 
-  test('tryAcquire() resolves with `ok: false` and releases the lock if `wait` ends while the lease of a late grant is being restarted', async () => {
+  test('tryLock() resolves with undefined and releases the lock if `wait` ends while the lease of a late grant is being restarted', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
-    const trying = outcome(client.tryAcquire('a', { wait: 1000, lease: 5000 }));
+    const trying = outcome(client.tryLock('a', { wait: 1000, lease: 5000 }));
     await world.settle();
     cluster.intercept = (_connection, message) => {
       if (message[0] !== 'extend') return false;
@@ -300,7 +300,7 @@ describe('the wait deadline', () => {
     };
     free();
     await world.advance(1100);
-    expect(trying.value).toMatchObject({ ok: false });
+    expect(trying).toEqual({ state: 'fulfilled', value: undefined });
     expect(cluster.holder('a')).toBeUndefined();
   });
 

@@ -19,7 +19,7 @@ afterEach(() => {
 });
 
 /**
- * Acquires a lock after 200 ms and holds it for 300 ms, makes a tryAcquire that finds it busy, and acquires another
+ * Acquires a lock after 200 ms and holds it for 300 ms, makes a tryLock that finds it busy, and acquires another
  * lock that is stolen after 100 ms.
  */
 async function work({ world, cluster, client }: Scene): Promise<void> {
@@ -29,9 +29,9 @@ async function work({ world, cluster, client }: Scene): Promise<void> {
   free();
   await world.settle();
   const lock = await waiting;
-  const trying = client.tryAcquire('a');
+  const trying = client.tryLock('a');
   await world.advance(300);
-  expect(await trying).toMatchObject({ ok: false });
+  expect(await trying).toBeUndefined();
   const releasing = lock.release();
   await world.settle();
   await releasing;

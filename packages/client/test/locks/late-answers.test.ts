@@ -65,7 +65,7 @@ test('an extended lease counts from when the extension was sent, however late th
 test('a waiting once() resolves with `ran: false` if another client finishes the job just as the wait times out', async () => {
   const { world, cluster, client } = await connected();
   cluster.occupy('a');
-  const duplicate = outcome(client.once('a', { key: 'k', wait: 500 }, () => {}));
+  const duplicate = outcome(client.once('a', { key: 'k', keep: '1d', wait: 500 }, () => {}));
   await world.settle();
   const [, session, seq] = cluster.sent('acquire')[0] ?? [];
   cluster.loses = ([type]) => type === 'ended';

@@ -720,7 +720,7 @@ async function drain(world: World, rounds: number): Promise<void> {
 describe('a lost lock with a lockDelay, which a release would bypass,', () => {
   test('a client does not release a lock whose lease has expired if that would bypass its `lockDelay`', async () => {
     const { world, cluster, client } = await connected();
-    const lock = await soon(world, client.acquire('a', { lease: 3000, lockDelay: 5000 }));
+    const lock = await soon(world, client.acquire('a', { lease: 3000, lockDelay: '5s' }));
     const other = await soon(world, client.acquire('b', { lease: 3000 }));
     const { session } = client;
     await world.advance(3000);
@@ -732,7 +732,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
 
   test('a client does not release a lock whose `maxHold` has expired if that would bypass its `lockDelay`', async () => {
     const { world, cluster, client } = await connected();
-    const lock = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
+    const lock = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: '5s' }));
     await world.advance(3000);
     expect(lock.held).toBe(false);
     expect(cluster.sent('release')).toEqual([]);
@@ -740,7 +740,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
 
   test('a client does not close its expired session if that would bypass the `lockDelay` of a lock', async () => {
     const { world, cluster, client } = await connected();
-    const lock = await soon(world, client.acquire('a', { lockDelay: 5000 }));
+    const lock = await soon(world, client.acquire('a', { lockDelay: '5s' }));
     const lost = client.session;
     cluster.acknowledgesRenewals = false;
     await world.advance(16_000);
@@ -751,7 +751,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
 
   test('a client does not close its expired session while the server may still hold an expired lock with a `lockDelay`', async () => {
     const { world, cluster, client } = await connected();
-    const lock = await soon(world, client.acquire('a', { maxHold: 10_000, lockDelay: 5000 }));
+    const lock = await soon(world, client.acquire('a', { maxHold: 10_000, lockDelay: '5s' }));
     cluster.loses = ([type]) => ['renewed', 'ended', 'requests'].includes(type);
     const lost = client.session;
     await world.advance(16_000);
@@ -762,7 +762,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
 
   test('a client closes its expired session once the server has reported the expiry of its lock with a `lockDelay`', async () => {
     const { world, cluster, client } = await connected();
-    await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
+    await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: '5s' }));
     await world.advance(4000);
     const lost = client.session;
     cluster.acknowledgesRenewals = false;
@@ -772,8 +772,8 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
 
   test('to preserve the `lockDelay` of a lost lock, close() releases the other locks one by one and lets the session expire', async () => {
     const { world, cluster, client } = await connected();
-    const lost = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
-    const held = await soon(world, client.acquire('b', { lockDelay: 5000 }));
+    const lost = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: '5s' }));
+    const held = await soon(world, client.acquire('b', { lockDelay: '5s' }));
     const giveBack = cluster.occupy('c');
     const waiting = outcome(client.acquire('c'));
     await world.advance(3000);
@@ -799,7 +799,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
 
   test('when close() releases locks one by one to preserve a `lockDelay`, it retries a release after a retryable error', async () => {
     const { world, cluster, client } = await connected();
-    await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
+    await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: '5s' }));
     await soon(world, client.acquire('b'));
     await world.advance(3000);
     let refusals = 0;
@@ -817,7 +817,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
 
   test('close() ends the session once the server has expired a lost lock that has a `lockDelay`', async () => {
     const { world, cluster, client } = await connected();
-    const lock = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
+    const lock = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: '5s' }));
     await world.advance(4000);
     expect(lock.held).toBe(false);
     const closing = outcome(client.close());
@@ -828,7 +828,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
 
   test('close() leaves the session to expire, so that `lockDelay` applies, if a re-entered lock expired after its outer acquire was released', async () => {
     const { world, cluster, client } = await connected();
-    const root = await soon(world, client.acquire('a', { lease: 3000, lockDelay: 5000 }));
+    const root = await soon(world, client.acquire('a', { lease: 3000, lockDelay: '5s' }));
     const inner = await soon(world, client.acquire('a', { reentrant: root }));
     await soon(world, root.release());
     await world.advance(3000);
@@ -843,7 +843,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const controller = new AbortController();
-    const acquiring = outcome(client.acquire('a', { lease: 3000, lockDelay: 5000, signal: controller.signal }));
+    const acquiring = outcome(client.acquire('a', { lease: 3000, lockDelay: '5s', signal: controller.signal }));
     await world.settle();
     let confirm = (): void => {};
     cluster.intercept = (connection, message) => {
@@ -864,7 +864,7 @@ describe('a lost lock with a lockDelay, which a release would bypass,', () => {
 
   test('a client closes its expired session if its lock with a `lockDelay` was released before the expiry', async () => {
     const { world, cluster, client } = await connected();
-    const lock = await soon(world, client.acquire('a', { lockDelay: 5000 }));
+    const lock = await soon(world, client.acquire('a', { lockDelay: '5s' }));
     await soon(world, lock.release());
     const lost = client.session;
     cluster.acknowledgesRenewals = false;

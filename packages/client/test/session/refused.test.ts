@@ -21,15 +21,15 @@ describe('an operation that may have been applied keeps its sequence number afte
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('a resent tryAcquire() that was already granted returns that grant, even if the resend gets LOCKD_OVERLOADED at first', async () => {
+  test('a resent tryLock() that was already granted returns that grant, even if the resend gets LOCKD_OVERLOADED at first', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
-    const trying = outcome(client.tryAcquire('a'));
+    const trying = outcome(client.tryLock('a'));
     await world.settle();
     await breaksAndRefuses({ world, cluster, client }, 'acquire', 1, 'LOCKD_OVERLOADED');
     expect(trying.state).toBe('pending');
     await world.advance(1000);
-    expect(trying.value).toMatchObject({ ok: true, lock: { held: true } });
+    expect(trying.value).toMatchObject({ held: true });
     expect(cluster.grants).toHaveLength(1);
   });
 

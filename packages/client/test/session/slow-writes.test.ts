@@ -49,7 +49,7 @@ describe('while the leader waits for a log write', () => {
     const causes = expect.stringMatching(/waiting for a log write.* disk .* thread pool/);
     for (const count of [1, 2]) {
       cluster.stallWrites();
-      const trying = outcome(client.tryAcquire('a'));
+      const trying = outcome(client.tryLock('a'));
       await world.advance(4000);
       expect(emitWarning).toHaveBeenCalledTimes(count - 1);
       await world.advance(40_000);
@@ -292,7 +292,7 @@ describe('while an attach waits for a log write', () => {
 
   test('the client warns once, and a timeout names the causes', async () => {
     const { world, client, emitWarning } = await moving();
-    const trying = outcome(client.tryAcquire('a'));
+    const trying = outcome(client.tryLock('a'));
     await world.advance(60_000);
     const causes = expect.stringContaining('thread pool');
     expect(emitWarning.mock.calls).toEqual([[causes, expect.objectContaining({ code: 'LOCKD_SLOW_WRITES' })]]);

@@ -42,7 +42,7 @@ export class CrashProber {
     this.#timer = new EarliestTimer(dependencies.clock, () => dependencies.turns.wake());
   }
 
-  /** Whether commands must wait for a new host's first probes, so that a script's first `tryAcquire` succeeds. */
+  /** Whether commands must wait for a new host's first probes, so that a script's first `tryLock` succeeds. */
   get isDelaying(): boolean {
     return this.#delayUntilMs !== undefined;
   }

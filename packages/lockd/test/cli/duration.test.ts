@@ -30,7 +30,7 @@ test.each(['soon', '-1', '1m30', '10 parsecs', '1,5', '1.2.3', 's', '1e3', '10s!
 );
 
 test('the CLI rejects a capital M, which could mean months', () => {
-  expect(() => read('1M')).toThrow('write 1m for minutes, or days, such as 30d, for months');
+  expect(() => read('1M')).toThrow('write 1m for minutes, or days, such as 32d to cover one, for months');
 });
 
 test('the CLI reads a number without a unit as milliseconds for a flag such as --heartbeat', () => {

@@ -90,7 +90,7 @@ test('lockd top shows the locks and name prefixes with the most waiting or grant
   for (let count = 0; count < 200; count++) crowd.acquire('stuck').catch(() => {});
   await Promise.all(Array.from({ length: 1000 }, (_, place) => holder.withLock(`order:${place}`, () => {})));
   for (let count = 0; count < 20; count++) await holder.withLock('counter', () => {});
-  await crowd.tryAcquire('stuck');
+  await crowd.tryLock('stuck');
   await expect
     .poll(async () => (await json<TopReport>('top'))[0]?.names[0])
     .toMatchObject({ name: 'stuck', waiting: 200, busy: 1, holder: { metadata: { app: 'holder' } } });

@@ -115,7 +115,7 @@ describe('split-brain protection (built package)', () => {
     let runs = 0;
     const runJob = async ({ clientUrl }: LockNode): Promise<void> => {
       const client = await connect({ endpoints: [clientUrl] });
-      await client.once('job', { key: 'a' }, () => runs++);
+      await client.once('job', { key: 'a', keep: '1d' }, () => runs++);
       await client.close({ force: true });
     };
     const first = await startVoter('voter');

@@ -31,7 +31,7 @@ async function expectToServe(bin: string, dataDir: string): Promise<void> {
   const node = new LockdProcess(args, {}, { bin });
   try {
     const locks = await connect({ endpoints: [`ws://${client}`], connectTimeout: WAIT_MS });
-    expect(await locks.once('job', { key: 'first' }, () => {})).toMatchObject({ ran: false });
+    expect(await locks.once('job', { key: 'first', keep: '1d' }, () => {})).toMatchObject({ ran: false });
     await locks.close();
   } finally {
     await node.stop();

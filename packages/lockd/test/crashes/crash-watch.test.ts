@@ -26,7 +26,7 @@ describe("onCrash: 'release'", () => {
   });
 
   test.each(['lockDelay', 'minHold'])('keeps %s', async (option) => {
-    const { machine, holder, msUntilGrant } = await holding({ [option]: 2000 });
+    const { machine, holder, msUntilGrant } = await holding({ [option]: '2s' });
     machine.kill(holder.process);
     expect(await msUntilGrant()).toBeCloseTo(2000, -2);
   });
@@ -74,7 +74,7 @@ describe("onCrash: 'release'", () => {
         const schedule = ({ client }: App) =>
           client.schedule('tick', '@every 1s', { maxHold: '1h' }, (tick) =>
             event === 'killed with a lockDelay'
-              ? client.withLock('tick', { reentrant: tick, lockDelay: 2000 }, work)
+              ? client.withLock('tick', { reentrant: tick, lockDelay: '2s' }, work)
               : work(),
           );
         const job = schedule(holder);

@@ -96,7 +96,7 @@ describe('after a crash', () => {
   });
 
   test.each(['lockDelay', 'minHold'])('%s still applies', async (option) => {
-    const { holder, witness, msUntilGrant } = await holding(undefined, { [option]: 3000 });
+    const { holder, witness, msUntilGrant } = await holding(undefined, { [option]: '3s' });
     holder.kill();
     witness.check();
     expect(await msUntilGrant()).toBeCloseTo(3000, -2.5);

@@ -37,7 +37,7 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
   let client: LockClient;
 
   const record = (name: string, ...keys: string[]) =>
-    Promise.all(keys.map((key) => client.once(name, { key }, () => {})));
+    Promise.all(keys.map((key) => client.once(name, { key, keep: '1d' }, () => {})));
 
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'lockd-schedules-'));
@@ -65,7 +65,7 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     await moveOn('billing/invoices', 3);
     await record('billing/sync-ledger', ...runs(hourly, -22, -4), hourly.exists(-3, { pattern: patternOf(hourly) }));
     const lock = await client.acquire('billing/sync-ledger', { metadata: { [HOLD_METADATA.purpose]: 'tick' } });
-    await client.once(lock.name, { key: hourly.started(-3, 'worker-2'), reentrant: lock }, () => {});
+    await client.once(lock.name, { key: hourly.started(-3, 'worker-2'), keep: '1d', reentrant: lock }, () => {});
     await moveOn(lock.name, 0);
     await record(
       'billing/exchange-rates',

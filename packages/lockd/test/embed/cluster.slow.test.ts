@@ -70,7 +70,7 @@ describe('two instances', { timeout: 240_000 }, () => {
     expect(await second.cluster.settled()).toBe('ready');
     expect((await second.cluster.status()).warnings).toEqual([expect.stringContaining('only one voter')]);
     const job = vi.fn<() => void>();
-    await second.once('job', { key: 'today' }, job);
+    await second.once('job', { key: 'today', keep: '1d' }, job);
     const { token } = await second.acquire('name');
     await expect(second.cluster.init({ replaces: clusterId })).rejects.toMatchObject({ code: 'has-leader' });
 
@@ -83,7 +83,7 @@ describe('two instances', { timeout: 240_000 }, () => {
     expect(await lockd([...replace, '--force', '--pause', '10s'])).toMatchObject({ code: 0 });
     await until('a new session', async () => (await second.cluster.status()).state === 'ready');
     expect((await second.acquire('name')).token).toBeGreaterThan(token);
-    await second.once('job', { key: 'today' }, job);
+    await second.once('job', { key: 'today', keep: '1d' }, job);
     expect(job).toHaveBeenCalledOnce();
 
     // The old voter returns with its disk. It must join the new cluster instead of leading its old one.
@@ -102,21 +102,6 @@ describe('two instances', { timeout: 240_000 }, () => {
       expect(await cluster.settled()).toBe('ready');
     },
   );
-
-  test("with onDisconnect: 'release', close() passes the instance's voter role on only after the held locks are released", async () => {
-    const first = await embed(0, { onDisconnect: 'release', sessionTtl: '10m', releaseTimeout: '1m' });
-    await first.cluster.init({ force: true });
-    const second = await embed(1);
-    await Promise.all([first.cluster.settled(), second.cluster.settled()]);
-    const lock = await first.acquire('name');
-    const closing = first.close({ drain: '10m', handover: '10m' });
-    await second.withLock('other', () => {});
-    expect((await first.cluster.status()).reason).not.toContain('shutting down');
-    expect(lock.held).toBe(true);
-    await lock.release();
-    await closing;
-    expect((await second.inspect('name', { timeout: '1m' })).holders).toEqual([]);
-  });
 
   test('an embedded instance refuses cluster management requests from a connection without a client certificate', async () => {
     await embed(0);

@@ -11,6 +11,7 @@ import { largestSessionTtlMs } from '../../src/embed/discovery/session-ttls.ts';
 import { embed } from '../../src/embed/embed.ts';
 import type { EmbeddedNode } from '../../src/embed/thread-bridge/embedded-node.ts';
 import { type Logger, silentLogger } from '../../src/support/log.ts';
+import { testCluster } from '../../src/testing/index.ts';
 import { configurations } from '../support/embedded.ts';
 import { hasEnded, including, processWarnings, temporaryDirectory } from './helpers.ts';
 
@@ -20,7 +21,6 @@ let dataDir: string;
 /** What `embed` has asked of a fake instance, whose clients reach `node`. */
 let calls: string[];
 let instance: Partial<Instance>;
-let mayLeave: () => boolean;
 
 beforeAll(async () => {
   const { members, remove } = await configurations(1);
@@ -34,11 +34,7 @@ beforeEach(() => {
   calls = [];
   instance = {
     target: { transport: node.localTransport() },
-    isOwnEndpoint: (endpoint) => endpoint === node.clientUrl,
-    async requestLeave(handoverMs, check) {
-      calls.push(`request ${handoverMs}`);
-      mayLeave = check;
-    },
+    requestLeave: async (handoverMs) => void calls.push(`request ${handoverMs}`),
     leave: (handoverMs) => void calls.push(`leave ${handoverMs}`),
     stop: async () => void calls.push('stop'),
   };
@@ -139,32 +135,25 @@ test('close() and a new embed() wait until the instance has stopped', async () =
   expect(calls).toEqual(['start', 'leave 10000', 'start']);
 });
 
-test.each([
-  [undefined, ['start', 'leave 10000']],
-  ['release', ['start']],
-] as const)(
-  'after close() inside a lock callback, the instance runs until the callback ends (onDisconnect: %s)',
-  async (onDisconnect, meanwhile) => {
-    const client = await open({ onDisconnect });
-    await client.withLock('job', async () => {
-      await client.close({ drain: '1m' });
-      expect(calls).toEqual(meanwhile);
-    });
-    await until('the stop', () => calls.includes('stop'));
-    expect(calls).toEqual(['start', 'leave 10000', 'stop']);
-  },
-);
+test('after close() inside a lock callback, the instance runs until the callback ends', async () => {
+  const client = await open();
+  await client.withLock('job', async () => {
+    await client.close({ drain: '1m' });
+    expect(calls).toEqual(['start', 'leave 10000']);
+  });
+  await until('the stop', () => calls.includes('stop'));
+  expect(calls).toEqual(['start', 'leave 10000', 'stop']);
+});
 
-test("with onDisconnect: 'release', a lock at the own instance delays leave(), also that of another client", async () => {
-  const [bound, other] = [await open({ onDisconnect: 'release' }), await open()];
-  await other.acquire('other');
-  const lock = await bound.acquire('bound');
-  await other.cluster.leave({ handover: 5 });
-  expect([calls.at(-1), mayLeave()]).toEqual(['request 5', false]);
-  vi.spyOn(instance as Required<Instance>, 'isOwnEndpoint').mockReturnValueOnce(false);
-  expect(mayLeave()).toBe(true);
-  await lock.release();
-  await until('the handover may start', mayLeave);
+test.each([
+  [{ onDisconnect: 'release' }, /no option `onDisconnect`.*use onCrash: 'release'/],
+  [{ trackHolding: false }, /no option `trackHolding`/],
+  [{ strict: false }, /no option `strict`/],
+])('%j is refused before an instance starts, and by the test cluster too', async (options, message) => {
+  await expect(open(options as never)).rejects.toThrow(message);
+  expect(calls).toEqual([]);
+  await using cluster = await testCluster();
+  await expect(cluster.embed(options as never)).rejects.toThrow(message);
 });
 
 test('a schedule that runs on two clients of a process causes one warning', async () => {

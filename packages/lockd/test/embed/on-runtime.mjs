@@ -117,7 +117,7 @@ async function checkCluster() {
   const held = await others[0].acquire('held');
   await founder.close();
   assert.ok((await others[1].withLock('other', (lock) => lock.token)) > held.token);
-  assert.equal((await others[2].tryAcquire('held')).ok, false);
+  assert.equal(await others[2].tryLock('held'), undefined);
   await until(others[0], ({ node }) => node?.members.filter(({ role }) => role === 'voter').length === 3);
   assert.ok(held.held);
   await held.release();

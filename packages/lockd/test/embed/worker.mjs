@@ -81,7 +81,10 @@ const commands = {
     void locks.close();
     setTimeout(() => process.exit(0), 50);
   },
-  close: (handover) => locks.close({ handover: handover ?? undefined }),
+  close(handover) {
+    for (const lock of held.values()) lock.release().catch(() => {});
+    return locks.close({ handover: handover ?? undefined });
+  },
 };
 
 async function run([command, argument]) {

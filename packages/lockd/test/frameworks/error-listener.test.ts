@@ -33,7 +33,7 @@ test.each<[string, (client: LockClient) => Promise<() => Promise<unknown>>]>([
   const shutDown = await setUp(client);
   const events: string[] = [];
   let stopped: Promise<unknown> | undefined;
-  const job = client.once('invoice', { key: '7' }, async () => {
+  const job = client.once('invoice', { key: '7', keep: '1d' }, async () => {
     stopped = shutDown().then(() => events.push('stopped'));
     await vi.waitUntil(() => closeClient.mock.calls.length > 0, 60_000);
     // This gives a shutdown that does not wait the time to end.

@@ -246,7 +246,7 @@ class Scenario {
         const lockDelay = chance.oneIn(2) ? this.#upTo(60_000) + 1 : 0;
         const lock = await client.acquire(name, {
           ...(kind === 'session' ? {} : { [kind]: lengthMs }),
-          ...(lockDelay === 0 ? {} : { lockDelay }),
+          ...(lockDelay === 0 ? {} : { lockDelay: `${lockDelay}ms` as const }),
         });
         const own = sinceCall(kind === 'session' ? Number.POSITIVE_INFINITY : lengthMs * GRACE);
         // `lockDelay` applies only once the SDK has confirmed the grant in the log. One more round trip ensures that.
@@ -258,14 +258,14 @@ class Scenario {
         return;
       }
       case 'minHold': {
-        const lock = await client.acquire(name, { minHold: lengthMs });
+        const lock = await client.acquire(name, { minHold: `${lengthMs}ms` });
         const bounds = sinceCall(lengthMs);
         await lock.release();
         if (!script.isClosing) fixed(kind, bounds);
         return;
       }
       case 'keyed': {
-        const { key } = await client.keyed.acquire(name, { lease: lengthMs });
+        const { key } = await client.keyed.acquire(name, { lease: `${lengthMs}ms` });
         const keyed: KeyedLock = { name, key, bounds: sinceCall(lengthMs * GRACE), longestMs: lengthMs };
         keyed.claim = claim(kind, () => keyed.bounds, { name });
         this.#keyed.push(keyed);
@@ -280,7 +280,7 @@ class Scenario {
         const [earliestMs, latestMs] = keyed.bounds;
         keyed.bounds = [earliestMs, Number.POSITIVE_INFINITY];
         keyed.longestMs = Math.max(keyed.longestMs, lengthMs);
-        await client.keyed.extend(keyed.name, keyed.key, lengthMs);
+        await client.keyed.extend(keyed.name, keyed.key, `${lengthMs}ms`);
         const extended = sinceCall(lengthMs * GRACE);
         // Each extend may add the tolerated lateness again. If the extend arrives during the lease's grace period, the
         // lock may last for another full grace period, which is a sixth of its longest lease.
@@ -293,8 +293,8 @@ class Scenario {
         return;
       case 'keep':
       case 'latch': {
-        if (kind === 'keep') await client.once(name, { key: 'key', keep: lengthMs }, () => {});
-        else await client.latch(name, { count: 2, keep: lengthMs }).countDown('key');
+        if (kind === 'keep') await client.once(name, { key: 'key', keep: `${lengthMs}ms` }, () => {});
+        else await client.latch(name, { count: 2, keep: `${lengthMs}ms` }).countDown('key');
         const isOver = (table: LockTable): boolean => Object.keys(table.inspectJobs(name, 0)).length === 0;
         if (!script.isClosing) fixed(kind, [sentMs + lengthMs, machine.nowMs + lengthMs + KEEP_LATE_MS], { isOver });
         return;
@@ -305,7 +305,7 @@ class Scenario {
         const isKeyed = chance.oneIn(2);
         const options = { wait: waitMs, metadata: { name } };
         const waiting = isKeyed
-          ? client.keyed.acquire(TAKEN, { ...options, lease: 1000 })
+          ? client.keyed.acquire(TAKEN, { ...options, lease: '1s' })
           : client.acquire(TAKEN, options);
         let hasEnded = false;
         waiting.catch(() => {

@@ -419,7 +419,7 @@ describe('a waiter that outlives a slow takeover', () => {
       { option: 'maxHold', lastsMs: 14_000, hosts: 2 },
     ])('gets its whole $option, under $hosts hosts (guarantee 6)', async ({ option, lastsMs, hosts }) => {
       const { machine, process, granted } = await waiting((locks) =>
-        locks.acquire('job', { [option]: 12_000, wait: '5m' }),
+        locks.acquire('job', { [option]: '12s', wait: '5m' }),
       );
       // Only the server may end a lease or `maxHold` here.
       if (option !== 'minHold') process.stall(120e6);

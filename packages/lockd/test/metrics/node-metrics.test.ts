@@ -102,7 +102,7 @@ test('a new leader’s lock hold and wait metrics include the time before its el
 test('lockd_holds_ended_total counts ended locks by cause on every node, and counts client.close() as a release', async () => {
   const { nodes, client, follower, valueOf } = await started();
   const thief = await nodes.connect();
-  await nodes.result(client.keyed.acquire('a', { lease: 500 }));
+  await nodes.result(client.keyed.acquire('a', { lease: '500ms' }));
   await nodes.result(Promise.all([client.acquire('b'), client.acquire('c')]));
   await nodes.result(thief.acquire('b', { steal: true }));
   await nodes.pass(2000);

@@ -99,7 +99,7 @@ function lower<Limits extends object>(limits: Limits, lowered: Partial<Record<ke
   onTestFinished(() => void Object.assign(limits, before));
 }
 
-const job = (client: LockClient, key: string) => client.once('billing/job', { key, wait: 0 }, () => {});
+const job = (client: LockClient, key: string) => client.once('billing/job', { key, keep: '1d', wait: 0 }, () => {});
 const budget = (bytes: number) => vi.spyOn(MemoryGuard.prototype, 'budgetBytes', 'get').mockReturnValue(bytes);
 const REQUESTS = ['Refusing requests', 'LockdRefusesRequests'] as const;
 const JOBS = ['Refusing jobs', 'LockdRefusesJobs'] as const;

@@ -19,7 +19,7 @@ test.each([false, true])(
     const listenClient = { host: '127.0.0.1', port: Number(new URL((await nodes.leader()).clientUrl).port) };
     const held = await first.acquire('held');
     await first.keyed.acquire('keyed', { lease: '10m' });
-    await first.once('job', { key: 'a' }, () => {});
+    await first.once('job', { key: 'a', keep: '1d' }, () => {});
     await nodes.stopNode('n1');
     cpSync(dataDir, `${dataDir}.copy`, { recursive: true });
 
@@ -36,7 +36,7 @@ test.each([false, true])(
     const restored = await open();
     expect(await restored.withLock('x', (lock) => lock.token)).toBeGreaterThan(token);
     expect([await restored.tryLock('held'), await restored.tryLock('keyed')]).toEqual([undefined, undefined]);
-    expect(await restored.once('job', { key: 'a' }, () => {})).toEqual({ ran: false });
+    expect(await restored.once('job', { key: 'a', keep: '1d' }, () => {})).toEqual({ ran: false });
     expect(held.held).toBe(true);
     await held.release();
     await restored.withLock('held', () => {});

@@ -71,7 +71,9 @@ export function expectLocksInTable(table: LockTable, { names }: KeptState): void
 /** Checks the records of jobs, latches and schedules. */
 export async function expectRecords(client: LockClient, kept: KeptState): Promise<void> {
   for (const { name } of locksOf(kept, 'plain'))
-    expect(await client.once(name.replace(/plain$/, 'once'), { key: 'first' }, () => {})).toEqual({ ran: false });
+    expect(await client.once(name.replace(/plain$/, 'once'), { key: 'first', keep: '1d' }, () => {})).toEqual({
+      ran: false,
+    });
   for (const name of kept.latches)
     expect(await client.latch(name, { count: 2 }).countDown('second'), 'keys still missing').toBe(0);
   if (kept.schedules.length === 0) return;

@@ -103,7 +103,7 @@ describe('a crashed client of a test cluster', () => {
 
   test.each<[string, (client: LockClient, name: string, work: () => Promise<never>) => unknown]>([
     ['withLock', (client, name, work) => client.withLock(name, work)],
-    ['once', (client, name, work) => client.once(name, { key: 'k' }, work)],
+    ['once', (client, name, work) => client.once(name, { key: 'k', keep: '1d' }, work)],
     ['election', (client, name, work) => client.election(name).run(work)],
     ['Web Locks', (client, name, work) => client.locks.request(name, work)],
     ['schedule', (client, name, work) => client.schedule(name, '0 3 * * *', { timeZone: 'UTC' }, work)],
@@ -124,10 +124,13 @@ describe('a crashed client of a test cluster', () => {
     const cluster = await start();
     const options = { prefix: 'shop:', sessionTtl: '3s' } as const;
     const [first, second] = [await cluster.connect(options), await cluster.connect(options)];
-    void first.once('mail', { key: 'k' }, () => void cluster.crash(first));
+    void first.once('mail', { key: 'k', keep: '1d' }, () => void cluster.crash(first));
     await cluster.advance(0);
     expect(await second.tryLock('mail')).toBeUndefined();
-    expect(await cluster.advanceUntil(second.once('mail', { key: 'k' }, () => 2))).toEqual({ ran: true, value: 2 });
+    expect(await cluster.advanceUntil(second.once('mail', { key: 'k', keep: '1d' }, () => 2))).toEqual({
+      ran: true,
+      value: 2,
+    });
   });
 
   test('does not delay killLeader() or close() if it crashes while they wait for it', async () => {
@@ -210,10 +213,16 @@ describe('the locks of a crashed client', () => {
     expect(await waitAfterCrash(options)).toBeGreaterThan(10_000),
   );
 
-  test.each<Options>([{ onCrash: 'release' }, { onDisconnect: 'release' }])(
-    'are freed early with %o',
-    async (options) => expect(await waitAfterCrash(options)).toBeLessThan(1000),
-  );
+  test("are freed early with onCrash: 'release'", async () =>
+    expect(await waitAfterCrash({ onCrash: 'release' })).toBeLessThan(1000));
+
+  test("are freed early with onDisconnect: 'release'", async () => {
+    const cluster = await start();
+    const [client, next] = [await cluster.connect({ onDisconnect: 'release' }), await cluster.connect()];
+    await client.acquire('import');
+    void cluster.crash(client);
+    expect(await cluster.advanceUntil(next.tryLock('import', { wait: '1s' }))).toBeDefined();
+  });
 
   test("are freed by a new leader with onCrash: 'release'", async () => {
     expect(await waitAfterCrash({ onCrash: 'release' }, 'killLeader')).toBeLessThan(10_000);

@@ -21,7 +21,6 @@ test('an application starts and stops without a warning or any time', async () =
     minVoters: 3,
     log: console,
     prefix: 'a:',
-    strict: true,
   });
   expect(await locks.cluster.settled()).toBe('ready');
   expect(await locks.cluster.status()).toMatchObject({ state: 'ready', reason: null, isHost: false, dataDir: '' });

@@ -4,6 +4,7 @@
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { type LockClient, LockdError, type ScheduledJob } from '@lockd/client';
 import { type TestCluster, testCluster } from 'lockd/testing';
@@ -26,7 +27,7 @@ const SNIPPETS = [
 function run<Result>(text: string, globals: object, result = ''): Promise<Result> {
   const code = SNIPPETS.find((snippet) => snippet.code.includes(text))?.code;
   if (code === undefined) throw new Error(`no guide has a snippet with ${text}`);
-  const context = { AbortController, AbortSignal, LockdError, once, ...globals };
+  const context = { AbortController, AbortSignal, LockdError, once, exitOnSignals() {}, ...globals };
   return runInNewContext(`(async () => {${code.replaceAll(/^import .*/gm, '')}\nreturn ${result}})()`, context);
 }
 
@@ -60,7 +61,7 @@ test('the programs of the guides run without a warning', { tags: 'thorough' }, a
     const client = await cluster.connect();
     const running = run(code, {
       ...{ embed: () => client, connect: () => client, sleep: (ms: number) => cluster.sleep(ms) },
-      ...{ hostname: () => 'web-1', console: { log() {} }, process: { argv: [], env: {}, on() {} } },
+      ...{ hostname: () => 'web-1', console: { log() {} }, process: { argv: [], env: {} } },
     }).catch((error: unknown) => {
       // Some programs wait for a second process until their client closes.
       if (!(error instanceof LockdError && error.code === 'LOCKD_CLOSED')) throw error;
@@ -209,9 +210,15 @@ test('the first program of the batch guide sends each invoice once, although a s
   const sent: string[] = [];
   const handlers: (() => void)[] = [];
   for (const [pid, client] of (await twoClients(cluster)).entries()) {
-    const process = { pid, on: (_: string, handler: () => void) => (handlers[pid] = handler), exit() {} };
+    const exitOnSignals = (handler: () => void) => (handlers[pid] = handler);
     const sleep = (ms: number) => cluster.sleep(ms);
-    await run('has sent invoice', { embed: () => client, sleep, process, console: { log: sent.push.bind(sent) } });
+    await run('has sent invoice', {
+      embed: () => client,
+      sleep,
+      exitOnSignals,
+      process: { pid },
+      console: { log: sent.push.bind(sent) },
+    });
   }
   await cluster.advance('2.5s');
   const first = Number(sent[0]?.split(' ')[1]);
@@ -373,7 +380,6 @@ describe('the batch recipes', () => {
       sendDigest: ({ id, domain }: { id: number; domain: string }) => effect(`digest ${id}@${domain}`),
       sendSummary: (count: number) => effect(`summary ${count}`),
       console: { log() {}, error: (...args: unknown[]) => logged.push(args) },
-      process: { on() {} },
     };
     const jumpTo = (date: string) => cluster.setDate(`2027-${date}Z`).then(() => cluster.advance('3s'));
     const start = (text: string, more = {}) => run(text, { ...globals, ...more }).then(() => cluster.advance('2s'));
@@ -476,8 +482,9 @@ test('the recipe for a lost lock repeats finished work with the same idempotency
 
 async function orderRecipe(cluster: TestCluster) {
   let count = 0;
-  const globals = { db: database(cluster), createOrder: () => `order ${++count}` };
-  return (locks: LockClient, args: string) => run('placeOrder', { locks, ...globals }, `placeOrder(${args})`);
+  const globals = { db: database(cluster), createOrder: () => `order ${++count}`, isDeepStrictEqual };
+  return (locks: LockClient, args: string, body: object = { item: 'book', count: 1 }) =>
+    run('placeOrder', { locks, body, ...globals }, `placeOrder(${args}, body)`);
 }
 
 test('the recipe for a retried request returns the first response, also if its run was not recorded', async () => {
@@ -496,6 +503,14 @@ test('the recipe for a retried request separates customers, and refuses a missin
   expect(await cluster.advanceUntil(place(client, "7, '1'"))).toBe('order 1');
   expect(await cluster.advanceUntil(place(client, "8, '1'"))).toBe('order 2');
   await expect(place(client, '7, undefined')).rejects.toMatchObject({ statusCode: 400 });
+});
+
+test('the recipe for a retried request answers another body with 422, whatever the order of its fields', async () => {
+  await using cluster = await testCluster();
+  const [client, place] = [await cluster.connect(), await orderRecipe(cluster)];
+  expect(await cluster.advanceUntil(place(client, "7, 'k'"))).toBe('order 1');
+  expect(await place(client, "7, 'k'", { count: 1, item: 'book' })).toBe('order 1');
+  await expect(place(client, "7, 'k'", { item: 'lamp', count: 1 })).rejects.toMatchObject({ statusCode: 422 });
 });
 
 test('the recipe for notifying a holder stops its work when another client waits, and not before', async () => {

@@ -19,7 +19,7 @@ afterEach(async () => {
 describe('the wall clock', () => {
   test('a test cluster’s wall clock starts at startDate, and each client has an adjustable offset', async () => {
     const cluster = await start({ startDate: '2027-03-01T03:59:50+01:00' });
-    const client = await cluster.connect({ clockOffset: '-5s', strict: true });
+    const client = await cluster.connect({ clockOffset: '-5s' });
     const times: string[] = [];
     client.schedule('report', '*/1 3 * * *', { timeZone: 'UTC' }, () => times.push(cluster.date.toISOString()));
     await cluster.advance('20s');
@@ -82,7 +82,7 @@ describe('application code on a test cluster', () => {
     const [old, fresh] = [await cluster.connect(), await cluster.connect()];
     const [three, two] = [old.semaphore('api', { limit: 3 }), fresh.semaphore('api', { limit: 2 })];
     const permits = [await three.acquire(), await two.acquire()];
-    expect([await three.tryAcquire(), await two.tryAcquire()]).toMatchObject([{ ok: false }, { ok: false }]);
+    expect([await three.tryPermit(), await two.tryPermit()]).toEqual([undefined, undefined]);
     await Promise.all(permits.map((permit) => permit.release()));
     await Promise.all([three.acquire(), three.acquire(), three.acquire()]);
   });
@@ -132,7 +132,7 @@ describe('application code on a test cluster', () => {
     const cluster = await start();
     const client = await cluster.connect();
     await cluster.delayGrant('invoice:7', '30s');
-    expect(await client.tryAcquire('invoice:7')).toMatchObject({ ok: false });
+    expect(await client.tryLock('invoice:7')).toBeUndefined();
     const isGranted = vi.fn<(lock: HeldLock) => void>();
     void client.acquire('invoice:7', { wait: '1m' }).then(isGranted);
     await cluster.advance(29_999);
@@ -465,7 +465,7 @@ test('loseLock() revokes all permits of a semaphore', async () => {
   const permits = [await semaphore.acquire(), await semaphore.acquire()];
   await cluster.loseLock('api');
   expect(permits.map(({ signal }) => signal.reason)).toMatchObject([{ reason: 'stolen' }, { reason: 'stolen' }]);
-  expect(await semaphore.tryAcquire()).toMatchObject({ ok: true });
+  expect(await semaphore.tryPermit()).toBeDefined();
 });
 
 describe('invalid use of a test cluster', () => {

@@ -16,7 +16,7 @@ describe('close({ drain })', () => {
     const events: string[] = [];
     const note = (what: string) => void events.push(`${(cluster.date.getTime() - startMs) / 1000} ${what}`);
     const job = (name: string, body: (lock: HeldLock) => unknown, more?: Partial<OnceOptions>) =>
-      client.once(name, { key: 'k', ...more }, body).then(
+      client.once(name, { key: 'k', keep: '1d', ...more }, body).then(
         () => note(`${name} recorded`),
         (error) => note(`${name} ${codeOf(error)}`),
       );
@@ -84,7 +84,7 @@ describe('close({ drain })', () => {
 
   test('lets the running item start a job, even on the name of a waiting one', async () => {
     const scene = await batchOf(900, {}, (): Promise<void> => scene.job('receipt', () => {}));
-    scene.beside(() => scene.client.once('receipt', { key: 'other' }, () => {}));
+    scene.beside(() => scene.client.once('receipt', { key: 'other', keep: '1d' }, () => {}));
     expect(await scene.close()).toEqual(['1.4 receipt recorded', '1.4 abort', '1.4 item 0 recorded', '1.4 closed']);
   });
 
@@ -110,7 +110,9 @@ describe('close({ drain })', () => {
     const { cluster, client, a } = scene;
     void a.withLock('receipt', () => cluster.sleep(1100));
     const other = vi.fn<() => void>();
-    void client.withLock('request', () => cluster.sleep(100).then(() => client.once('receipt', { key: 'x' }, other)));
+    void client.withLock('request', () =>
+      cluster.sleep(100).then(() => client.once('receipt', { key: 'x', keep: '1d' }, other)),
+    );
     void cluster.sleep(1300).then(() => other.mockClear());
     expect(await scene.close()).toEqual(['1.4 receipt recorded', '1.4 abort', '1.4 item 0 recorded', '1.4 closed']);
     expect(other).toHaveBeenCalledOnce();
@@ -148,7 +150,10 @@ describe('a tick whose item runs on after the drain', () => {
     const batch = async ({ signal }: HeldLock) => {
       signal.throwIfAborted();
       await cluster.sleep(1000);
-      await Promise.race([a.once('item', { key: 'k' }, () => cluster.sleep(900)), cluster.sleep(700).then(fault)]);
+      await Promise.race([
+        a.once('item', { key: 'k', keep: '1d' }, () => cluster.sleep(900)),
+        cluster.sleep(700).then(fault),
+      ]);
     };
     schedule(a, DAILY, batch, options);
     await cluster.advance('2.5s');
@@ -170,7 +175,7 @@ describe('a tick that outlasts `maxHold`', () => {
     const sendAll = async (tick: HeldLock) => {
       if (isRead) tick.signal.throwIfAborted();
       for (const id of [0, 1, 2, 3]) {
-        await client.once(`mail ${id}`, { key: 'k' }, () => cluster.sleep(1200));
+        await client.once(`mail ${id}`, { key: 'k', keep: '1d' }, () => cluster.sleep(1200));
         recorded.push(id);
       }
     };

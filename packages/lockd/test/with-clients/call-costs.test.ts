@@ -50,7 +50,7 @@ describe.each(PLACES)('on %s', (place) => {
     unawaited = await connect({ awaitRelease: false });
     other = await nodes.connectWithin(second);
     await nodes.result(other.acquire('held'));
-    await nodes.result(other.once('done', { key: 'k' }, nothing));
+    await nodes.result(other.once('done', { key: 'k', keep: '1d' }, nothing));
   });
 
   async function measure(call: () => Promise<unknown>): Promise<string> {
@@ -72,9 +72,9 @@ describe.each(PLACES)('on %s', (place) => {
         for (let call = 0; call < 3; call++) await unawaited.withLock(name, nothing);
       },
     ],
-    ['tryAcquire of a held lock', ONE_COMMIT, () => locks.tryAcquire('held')],
-    ['once for a job that is done', ONE_COMMIT, () => locks.once('done', { key: 'k' }, nothing)],
-    ['once for a new job', TWO_COMMITS, (name) => locks.once(name, { key: 'k' }, nothing)],
+    ['tryLock of a held lock', ONE_COMMIT, () => locks.tryLock('held')],
+    ['once for a job that is done', ONE_COMMIT, () => locks.once('done', { key: 'k', keep: '1d' }, nothing)],
+    ['once for a new job', TWO_COMMITS, (name) => locks.once(name, { key: 'k', keep: '1d' }, nothing)],
     // The connection to the leader and the hello take a round trip each. TCP and TLS would add two more.
     [
       "a new client's first grant",

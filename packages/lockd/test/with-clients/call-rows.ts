@@ -66,7 +66,8 @@ const ON_SCHEDULE = {
   hasTimeout: false,
   awaitsRelease: true,
   defaults: { wait: '30s' },
-  prepare: (client: LockClient, name: string) => client.once(name, { key: '2027-03-01T00:00:00.000Z skipped' }, body),
+  prepare: (client: LockClient, name: string) =>
+    client.once(name, { key: '2027-03-01T00:00:00.000Z skipped', keep: '1d' }, body),
 } as const;
 const REDIS = { ...READ, hasTimeout: false, hasSignal: false, draining: 'ok' } as const;
 
@@ -83,12 +84,11 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'client.acquireAll': { ...WAIT, call: ({ client, name }, options) => client.acquireAll([name], options) },
   'client.withLock': { ...WAIT, call: ({ client, name }, options) => client.withLock(name, options, body) },
   'client.withAll': { ...WAIT, call: ({ client, name }, options) => client.withAll([name], options, body) },
-  'client.tryAcquire': { ...TRY, call: ({ client, name }, options) => client.tryAcquire(name, options) },
   'client.tryLock': { ...TRY, call: ({ client, name }, options) => client.tryLock(name, options) },
   'client.once': {
     ...WAIT,
     defaults: { ...WAIT.defaults, keep: '24h' },
-    call: ({ client, name }, options) => client.once(name, { key: 'k', ...options }, body),
+    call: ({ client, name }, options) => client.once(name, { key: 'k', keep: '1d', ...options }, body),
   },
   'client.cronJob': {
     ...ENDLESS,
@@ -156,10 +156,10 @@ export const ROWS: Readonly<Record<string, Row>> = {
     defaults: { ...PERMIT, wait: '30s', permits: 1 },
     call: (subject, options) => semaphore(subject).withPermit(body, options),
   },
-  'semaphore.tryAcquire': {
+  'semaphore.tryPermit': {
     ...TRY,
     defaults: { ...PERMIT, wait: 0, permits: 1 },
-    call: (subject, options) => semaphore(subject).tryAcquire(options),
+    call: (subject, options) => semaphore(subject).tryPermit(options),
   },
   'semaphore.setLimit': {
     ...READ,
@@ -177,7 +177,10 @@ export const ROWS: Readonly<Record<string, Row>> = {
     call: (subject, options) => latch(subject).wait(options),
   },
 
-  'election.run': { ...ENDLESS, call: ({ client, name }, options) => client.election(name).run(body, options) },
+  'election.run': {
+    ...ENDLESS,
+    call: ({ client, name }, options) => client.election(name).run((term) => term.signal && body(), options),
+  },
   'election.leader': { ...READ, call: ({ client, name }, options) => client.election(name).leader(options) },
   'election.observe': { ...WATCH, call: ({ client, name }, options) => client.election(name).observe(options).next() },
 

@@ -380,20 +380,23 @@ describe('an abort', () => {
 });
 
 describe('close()', () => {
-  test('close() during an outage settles every pending call, and rejects later calls', async () => {
-    const scene = await open();
-    const [pending, late] = [await scene.prepare(), await scene.prepare()];
-    cutOff(scene);
-    const results = scene.start(pending);
-    await scene.cluster.advance(100);
-    await scene.cluster.advanceUntil(scene.client.close());
-    const lateResults = scene.start(late);
-    await scene.cluster.advance(0);
-    await nextTurn();
-    const states = new Set(Object.values(results).map(({ state }) => state));
-    expect(states).toEqual(new Set(['ok', 'LOCKD_CLOSED', 'LOCKD_OUTCOME_UNKNOWN']));
-    expectStates(late, lateResults, (row) => row.closed);
-  });
+  test.each([true, false])(
+    'close() in an outage settles all calls, and rejects later ones (force: %s)',
+    async (force) => {
+      const scene = await open();
+      const [pending, late] = [await scene.prepare(), await scene.prepare()];
+      cutOff(scene);
+      const results = scene.start(pending);
+      await scene.cluster.advance(100);
+      await scene.cluster.advanceUntil(scene.client.close({ force }));
+      const lateResults = scene.start(late);
+      await scene.cluster.advance(0);
+      await nextTurn();
+      const states = new Set(Object.values(results).map(({ state }) => state));
+      expect(states).toEqual(new Set(['ok', 'LOCKD_CLOSED', ...(force ? ['LOCKD_OUTCOME_UNKNOWN'] : [])]));
+      expectStates(late, lateResults, (row) => row.closed);
+    },
+  );
 
   test.each(['right after the call', 'in an outage', 'before the call'])(
     'close() causes no unhandled rejection of a call that is not awaited (close() is called %s)',

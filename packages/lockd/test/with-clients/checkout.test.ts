@@ -1,5 +1,5 @@
 /** `keyed.withLock` and `keyed.acquireAll`. */
-import type { Duration, EachLock, KeyedHold, LockClient } from '@lockd/client';
+import type { EachLock, KeyedHold, LockClient, Period } from '@lockd/client';
 import { describe, expect, test } from 'vitest';
 import { ignore } from './each-fixture.ts';
 import { PREFIX, setUp } from './schedule-fixture.ts';
@@ -9,7 +9,7 @@ const codeOf = (call: Promise<unknown>): Promise<string> =>
     () => 'ok',
     (error: Error & { code?: string }) => error.code ?? error.message,
   );
-const reserve = (locks: LockClient, lease: Duration = '10m') => locks.keyed.acquire('seat:1', { lease, wait: 0 });
+const reserve = (locks: LockClient, lease: Period = '10m') => locks.keyed.acquire('seat:1', { lease, wait: 0 });
 const reserveAll = (locks: LockClient, ...names: string[]) => locks.keyed.acquireAll(names, { lease: '10m', wait: 0 });
 
 async function openShop(level?: number) {

@@ -28,7 +28,7 @@ type Call = (
 const isWarning = (report: string) => report.startsWith('warning');
 const range = (length: number) => Array.from({ length }, (_, index) => index);
 
-const once: Call = (locks, name, body, id) => locks.once(`${name}${id}`, { key: 'event' }, body);
+const once: Call = (locks, name, body, id) => locks.once(`${name}${id}`, { key: 'event', keep: '1d' }, body);
 const withLock: Call = (locks, name, body) => locks.withLock(name, body);
 const withAll: Call = (locks, name, body, id) => locks.withAll([name, `${name}${id}`], body);
 const permit: Call = (locks, name, body) => locks.semaphore(name, { limit: 2 }).withPermit(body);
@@ -233,7 +233,7 @@ const TABLE: [string, Recipe, Row][] = [
   [
     'a batch that ignores its signal',
     schedule(batch(42, 900, { isBlind: true })),
-    { damage: 'repeats', reports: [UNFINISHED, UNRECORDED] },
+    { damage: 'repeats', reports: [UNFINISHED] },
   ],
   [
     'a batch with a step before `once`',
@@ -245,17 +245,17 @@ const TABLE: [string, Recipe, Row][] = [
     schedule(batch(36, 900, { step: 'after' })),
     { damage: 'loses', reports: [REFUSED] },
   ],
-  ['a batch in a cronJob', cronJob(batch(66, 900)), { damage: 'loses', reports: [UNFINISHED, LOST] }],
+  ['a batch in a cronJob', cronJob(batch(66, 900)), { damage: 'loses', reports: [UNRECORDED, LOST], also: [REFUSED] }],
   ['a webhook of 3 s', requests(once, 2, 3000), {}],
   [
     'a webhook of 10 s that follows its signal',
     requests(once, 1, 10_000, true),
-    { damage: 'repeats', reports: [LOST] },
+    { damage: 'repeats', reports: [UNRECORDED, LOST] },
   ],
   [
     'a webhook of 13 s that ignores its signal',
     requests(once, 1, 13_000),
-    { damage: 'repeats', reports: [UNFINISHED], also: [CLOSED] },
+    { damage: 'repeats', reports: [UNFINISHED], also: [CLOSED, REFUSED] },
   ],
   ['withLock on one name', requests(withLock, 8, 1000), { also: [CLOSED] }],
   ['withAll', requests(withAll, 8, 1000), { also: [CLOSED] }],
@@ -269,15 +269,15 @@ const TABLE: [string, Recipe, Row][] = [
   ['a schedule of 6 s that starts afresh', schedule(steps(6, { afresh: true })), { damage: 'repeats', reports: [] }],
   ['a schedule that stores its position', schedule(steps(16)), {}],
   ['a cronJob of 2 s', cronJob(steps(2, { afresh: true })), {}],
-  ['a cronJob of 60 s', cronJob(steps(60)), { damage: 'loses', reports: [UNFINISHED, LOST] }],
+  ['a cronJob of 60 s', cronJob(steps(60)), { damage: 'loses', reports: [UNRECORDED, LOST] }],
   [
     'a cronJob that ignores its signal',
     cronJob(steps(60, { isBlind: true })),
-    { damage: 'loses', reports: [UNFINISHED], also: [CLOSED] },
+    { damage: 'loses', reports: [UNFINISHED], also: [CLOSED, REFUSED] },
   ],
   ['a runNow of 20 s', runNow(steps(20)), { damage: 'loses', reports: [LOST] }],
   ['queue workers that are stopped first', queue(true), {}],
-  ['queue workers that keep fetching', queue(false), { damage: 'loses', reports: [CLOSED] }],
+  ['queue workers that keep fetching', queue(false), { damage: 'loses', reports: [CLOSED, REFUSED] }],
   ['Redlock in requests', requests(redlock, 2, 3000), {}],
   ['Redlock in a timer', inTimer(redlock)(steps(3, { isBlind: true })), { damage: 'loses', reports: [] }],
   ['withLock in a timer', inTimer(withLock)(steps(3, { isBlind: true })), {}],

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import type { HeldLock, LockClient } from '@lockd/client';
 import { describe, expect, test } from 'vitest';
 import { ignore, like, range } from './each-fixture.ts';
@@ -49,7 +50,7 @@ describe('a leader that throws', () => {
     for (const locks of [a, b])
       void locks.election('orders').run({ onError: ignore }, async ({ signal }) => {
         const send = () => cluster.sleep('1s').then(() => void (signal.aborted || sent++));
-        const job = locks.once('mail', { key: 'a' }, send).catch(ignore);
+        const job = locks.once('mail', { key: 'a', keep: '1d' }, send).catch(ignore);
         await cluster.sleep(100);
         if (++terms === 1) throw broken;
         await job;
@@ -64,7 +65,10 @@ test.each<[string, (term: HeldLock, locks: LockClient) => unknown]>([
   ['returns', ignore],
   ['throws', fail],
   ['releases its term', (term) => term.release()],
-  ['throws while a job is pending', (_, locks) => Promise.all([locks.once('job', { key: 'a' }, ignore), fail()])],
+  [
+    'throws while a job is pending',
+    (_, locks) => Promise.all([locks.once('job', { key: 'a', keep: '1d' }, ignore), fail()]),
+  ],
 ])('if a leader %s, its signal aborts before the next one starts', async (_, end) => {
   const { cluster, connect } = await setUp();
   const events: string[] = [];
@@ -85,5 +89,57 @@ test('an onError that is no function is refused', async () => {
   const { a } = await setUp();
   await expect(a.election('a').run({ onError: 'log' as never }, ignore)).rejects.toMatchObject({
     code: 'LOCKD_INVALID',
+  });
+});
+
+describe('an election has one leader', () => {
+  test.each([
+    { mode: 'shared' },
+    { steal: true },
+    { steal: '5s' },
+    { maxHold: '1s' },
+    { minHold: '1s' },
+    { timeout: 1 },
+  ])('because %j is refused', async (options) => {
+    const { a } = await setUp();
+    await expect(a.election('poller').run(options as never, fail)).rejects.toThrow('`election.run` has no option');
+  });
+
+  test('because a function that returns without having read its signal is refused', async () => {
+    const { a } = await setUp();
+    await expect(a.election('poller').run(() => 'started')).rejects.toMatchObject({
+      code: 'LOCKD_INVALID',
+      outcome: 'unknown',
+      message: expect.stringMatching(/has returned, so another instance may lead/),
+    });
+  });
+
+  test('if a function that follows its signal returns before close(), which only warns', async () => {
+    const { a, warnings } = await setUp();
+    const signal = await a.election('poller').run((term) => term.signal);
+    expect([signal.aborted, warnings()]).toEqual([true, like(/^LOCKD_LEADER_RETURNED /)]);
+  });
+
+  test('whose successor waits for its `lockDelay`', async () => {
+    const { cluster, a, b, cutOff } = await setUp();
+    const elections = [a, b].map((locks) => locks.election('poller'));
+    for (const election of elections) void election.run({ lockDelay: '20s' }, ({ signal }) => once(signal, 'abort'));
+    await cluster.advance('1s');
+    cutOff(a);
+    await cluster.advance('20s');
+    expect(elections.map(({ isLeader }) => isLeader)).toEqual([false, false]);
+    await cluster.advance('6s');
+    expect(elections.map(({ isLeader }) => isLeader)).toEqual([false, true]);
+  });
+
+  test('that can take the lock in which its candidacy began, with `background`', async () => {
+    const { cluster, a } = await setUp();
+    let running: Promise<string> | undefined;
+    const started = a.withLock('poller', () => {
+      running = a.election('poller').run({ background: true }, (term) => term.release().then(() => 'has led'));
+      return cluster.sleep('5s');
+    });
+    await cluster.advanceUntil(started);
+    expect(await cluster.advanceUntil(Promise.resolve(running))).toBe('has led');
   });
 });

@@ -83,9 +83,9 @@ test('a session that an operator is ending keeps its locks across a failover, un
   await cluster.stopNode((await cluster.leader()).name);
   await victim.acquire('anew');
   expect(await end(session)).toMatchObject({ held: 2, ending: {} });
-  await victim.close();
+  await victim.close({ force: true });
   await other.acquire('leaked');
-  expect(await other.tryAcquire('delayed')).toMatchObject({ ok: false, because: 'delay' });
+  await expect(other.acquire('delayed', { wait: 0 })).rejects.toMatchObject({ code: 'LOCKD_BUSY', because: 'delay' });
 });
 
 test('a node proposes an operator’s request to end a session again if the first proposal is lost', () => {

@@ -19,13 +19,13 @@ describe.each([3, 4])('at level %i', (level) => {
       const mends = nodes.map((node) => internet.cut(hostOf(a), node));
       void cluster.sleep(ms).then(() => mends.forEach((mend) => mend()));
     };
-    const again = () => cluster.advanceUntil(b.once('job', { key: 'k' }, () => 'twice'));
+    const again = () => cluster.advanceUntil(b.once('job', { key: 'k', keep: '1d' }, () => 'twice'));
     return { cluster, a, b, errors, cutOff, again };
   }
 
   test('a finished job is recorded, and its lock is free and was never lost', async () => {
     const { cluster, a, b, errors, again } = await setUp();
-    const lock = valueOf(await a.once('job', { key: 'k' }, (held) => held));
+    const lock = valueOf(await a.once('job', { key: 'k', keep: '1d' }, (held) => held));
     expect(await b.inspect('job')).toMatchObject({ holders: [], completionCount: 1 });
     expect(await again()).toEqual({ ran: false });
     await cluster.advance('1m');
@@ -34,7 +34,7 @@ describe.each([3, 4])('at level %i', (level) => {
 
   test('a job is recorded once if the leader dies as it ends', async () => {
     const { cluster, a, b, again } = await setUp();
-    const job = a.once('job', { key: 'k' }, () => void cluster.killLeader());
+    const job = a.once('job', { key: 'k', keep: '1d' }, () => void cluster.killLeader());
     expect(await cluster.advanceUntil(job)).toMatchObject({ ran: true });
     expect(await again()).toEqual({ ran: false });
     expect((await b.inspect('job')).holders).toEqual([]);
@@ -42,7 +42,7 @@ describe.each([3, 4])('at level %i', (level) => {
 
   test('a job that loses its lock before the record arrives rejects with the loss, and can run again', async () => {
     const { cluster, a, b, cutOff, again } = await setUp();
-    const job = a.once('job', { key: 'k' }, () => cutOff(2000)).catch((error) => error);
+    const job = a.once('job', { key: 'k', keep: '1d' }, () => cutOff(2000)).catch((error) => error);
     await cluster.advance(100);
     await (await b.acquire('job', { steal: true })).release();
     expect(await cluster.advanceUntil(job)).toMatchObject({ code: 'LOCKD_LOST', retryable: false });
@@ -51,24 +51,26 @@ describe.each([3, 4])('at level %i', (level) => {
 
   test('a job whose maxHold ends before the record arrives rejects, and frees its lock', async () => {
     const { cluster, a, cutOff, again } = await setUp();
-    const job = a.once('job', { key: 'k', maxHold: '1s' }, () => cutOff(4000)).catch((error) => error);
+    const job = a.once('job', { key: 'k', keep: '1d', maxHold: '1s' }, () => cutOff(4000)).catch((error) => error);
     expect(await cluster.advanceUntil(job)).toMatchObject({ code: 'LOCKD_LOST', retryable: false });
     expect(await again()).toEqual({ ran: true, value: 'twice' });
   });
 
   test('minHold outlasts the record', async () => {
     const { cluster, a, b } = await setUp();
-    await a.once('job', { key: 'k', minHold: '10s' }, () => {});
-    expect(await b.tryAcquire('job')).toMatchObject({ ok: false, because: 'minHold' });
+    await a.once('job', { key: 'k', keep: '1d', minHold: '10s' }, () => {});
+    await expect(b.acquire('job', { wait: 0 })).rejects.toMatchObject({ code: 'LOCKD_BUSY', because: 'minHold' });
     await cluster.advance('12s');
-    expect((await b.tryAcquire('job')).ok).toBe(true);
+    expect(await b.tryLock('job')).toBeDefined();
   });
 
   test('a re-entrant acquire that outlives the job keeps the lock', async () => {
     const { a, b } = await setUp();
-    const inner = valueOf(await a.once('job', { key: 'k' }, (lock) => a.acquire('job', { reentrant: lock })));
-    expect([inner.held, (await b.tryAcquire('job')).ok]).toEqual([true, false]);
+    const inner = valueOf(
+      await a.once('job', { key: 'k', keep: '1d' }, (lock) => a.acquire('job', { reentrant: lock })),
+    );
+    expect([inner.held, (await b.tryLock('job')) !== undefined]).toEqual([true, false]);
     await inner.release();
-    expect((await b.tryAcquire('job')).ok).toBe(true);
+    expect(await b.tryLock('job')).toBeDefined();
   });
 });

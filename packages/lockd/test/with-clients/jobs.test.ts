@@ -14,17 +14,19 @@ const keysOf = async (client: LockClient, name: string): Promise<string[] | unde
 describe('duplicate jobs', () => {
   test('a duplicate once() call resolves when the first call completes, although jobs with other keys are queued ahead of it', async () => {
     const { cluster, a, b } = await setUp();
-    const first = a.once('payments', { key: '1' }, () => cluster.sleep('1s'));
-    const slow = a.once('payments', { key: '2' }, () => cluster.sleep('1m'));
+    const first = a.once('payments', { key: '1', keep: '1d' }, () => cluster.sleep('1s'));
+    const slow = a.once('payments', { key: '2', keep: '1d' }, () => cluster.sleep('1m'));
     await cluster.advance(100);
-    expect(await cluster.advanceUntil(b.once('payments', { key: '1' }, () => {}))).toEqual({ ran: false });
+    expect(await cluster.advanceUntil(b.once('payments', { key: '1', keep: '1d' }, () => {}))).toEqual({ ran: false });
     await cluster.advanceUntil(Promise.all([first, slow]));
   });
 
   test('once() with a separate lock name per event handles each of 60 events once, although each arrives twice', async () => {
     const { cluster, a, b } = await setUp();
     const calls = Array.from({ length: 60 }, (_, id) => String(id)).flatMap((key) =>
-      [a, b].map((client) => client.once(`webhook:${key}`, { key }, () => cluster.sleep('1s').then(() => key))),
+      [a, b].map((client) =>
+        client.once(`webhook:${key}`, { key, keep: '1d' }, () => cluster.sleep('1s').then(() => key)),
+      ),
     );
     const handled = (await cluster.advanceUntil(Promise.all(calls))).flatMap((each) => (each.ran ? [each.value] : []));
     expect([handled.length, new Set(handled).size]).toEqual([60, 60]);
@@ -62,8 +64,8 @@ describe('inspecting and resetting', () => {
   test('inspect() shows the 20 latest once() keys until they are reset or expire', async () => {
     const { cluster, a } = await setUp();
     await a.once('report', { key: 'brief', keep: '10s' }, () => {});
-    for (let day = 1; day <= 21; day++) await a.once('report', { key: `day ${day}` }, () => {});
-    await a.once('reports', { key: 'other' }, () => {});
+    for (let day = 1; day <= 21; day++) await a.once('report', { key: `day ${day}`, keep: '1d' }, () => {});
+    await a.once('reports', { key: 'other', keep: '1d' }, () => {});
     const info = await a.inspect('report');
     expect([info.completionCount, info.completions?.length]).toEqual([22, 20]);
     expect(info.completions?.[0]).toMatchObject({ key: 'day 21', restMs: 24 * 3600_000 });
@@ -74,15 +76,15 @@ describe('inspecting and resetting', () => {
     ]);
     await cluster.advance('20s');
     expect((await a.inspect('report')).completionCount).toBe(20);
-    expect(await a.once('report', { key: 'day 21' }, () => 1)).toEqual({ ran: false });
-    expect(await a.once('report', { key: 'day 20' }, () => 1)).toEqual({ ran: true, value: 1 });
+    expect(await a.once('report', { key: 'day 21', keep: '1d' }, () => 1)).toEqual({ ran: false });
+    expect(await a.once('report', { key: 'day 20', keep: '1d' }, () => 1)).toEqual({ ran: true, value: 1 });
     expect((await keysOf(a, 'report'))?.slice(0, 3)).toEqual(['day 20', 'day 21', 'day 19']);
   });
 
   test('inspect() and resetCompletion() apply the client’s prefix to the lock name, and keep the job key unchanged', async () => {
     const { cluster, a } = await setUp();
     const prefixed = await cluster.connect({ prefix: 'shop:' });
-    await prefixed.once('report', { key: '\ud800' }, () => {});
+    await prefixed.once('report', { key: '\ud800', keep: '1d' }, () => {});
     expect([await keysOf(prefixed, 'report'), await keysOf(a, 'report')]).toEqual([['\ud800'], undefined]);
     expect(await prefixed.resetCompletion('report', '\ud800')).toBe(true);
   });
@@ -112,6 +114,6 @@ test('revokePermit() revokes one holder’s permit, and keeps its slot reserved 
   await cluster.advance('10s');
   expect([signal.reason, other.held]).toMatchObject([{ reason: 'forced' }, true]);
   const semaphore = b.semaphore('api', { limit: 2 });
-  expect((await semaphore.tryAcquire()).ok).toBe(false);
+  expect(await semaphore.tryPermit()).toBeUndefined();
   expect((await cluster.advanceUntil(semaphore.acquire())).slot).toBe(stuck.slot);
 });

@@ -21,7 +21,10 @@ test('a sessionless lock from keyed.acquire() outlives its client, and another c
   await client.close();
   await cluster.advance('1m');
   expect(JSON.stringify(await other.inspect('doc'))).not.toContain(lock.key);
-  expect(await other.tryAcquire('doc')).toMatchObject({ holder: { isKeyed: true, metadata: { job: 'export' } } });
+  await expect(other.acquire('doc', { wait: 0 })).rejects.toMatchObject({
+    code: 'LOCKD_BUSY',
+    holder: { isKeyed: true, metadata: { job: 'export' } },
+  });
   expect(await other.keyed.extend('doc', lock.key, '1s')).toEqual({ ...lock, validMs: 880 });
   expect([await other.keyed.release('doc', lock.key), await other.keyed.release('doc', lock.key)]).toEqual([
     true,
@@ -165,7 +168,7 @@ test('the secret key of a sessionless semaphore permit from keyed.acquire() cann
 
 test.each([
   [undefined, /lease/],
-  [{ lease: 100 }, /250/],
+  [{ lease: '100ms' }, /250/],
   [{ lease: '1s', key: 'secret' }, /^(?!.*secret).*16/],
   [{ lease: '1s', minHold: '1s' }, /minHold/],
 ])('the sessionless keyed.acquire() refuses the invalid options %j', async (options, message) => {

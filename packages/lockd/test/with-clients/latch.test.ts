@@ -68,9 +68,9 @@ test('acquireAll() locks and releases 1,000 names', async () => {
   const [one, other] = [await cluster.connect(), await cluster.connect()];
   const rows = Array.from({ length: 1000 }, (_, row) => `row:${row}`);
   const lock = await one.acquireAll(rows);
-  expect(await other.tryAcquire('row:999')).toMatchObject({ ok: false });
+  expect(await other.tryLock('row:999')).toBeUndefined();
   await lock.release();
-  expect(await other.tryAcquire('row:999')).toMatchObject({ ok: true });
+  expect(await other.tryLock('row:999')).toBeDefined();
 });
 
 test('latch.countDown() and unreserve() fail with a retryable error without a quorum, and a later countDown() succeeds', {

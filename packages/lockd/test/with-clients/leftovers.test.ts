@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { HeldLock, LockClient } from '@lockd/client';
+import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import { testCluster } from 'lockd/testing';
 import { describe, expect, test, vi } from 'vitest';
 
@@ -14,7 +15,7 @@ describe.each<[string, string, (client: LockClient, work: Work) => Promise<unkno
   ['withAll', 'a', (client, work) => client.withAll(['a', 'b'], work)],
   ['withPermit', 'a', (client, work) => client.semaphore('a', { limit: 1 }).withPermit(work)],
   ['a re-entry', 'a', (client, work) => client.withLock('a', (reentrant) => client.withLock('a', { reentrant }, work))],
-  ['once', 'a', (client, work) => client.once('a', { key: 'k' }, work)],
+  ['once', 'a', (client, work) => client.once('a', { key: 'k', keep: '1d' }, work)],
   ['cronJob', 'a', (client, work) => client.cronJob('a', { key: '2027-03-01' }, work)],
   ['a tick', 'a', (client, work) => client.schedule('a', YEARLY, work).runNow()],
   [
@@ -81,15 +82,15 @@ test('a re-entry that throws leaves the outer signal alone', async () => {
   expect(isAborted).toBe(false);
 });
 
-describe.each([true, false])('with trackHolding: %s', (trackHolding) => {
+describe.each([true, false])('with async context: %s', (isTracked) => {
   test('the signal aborts only after the pending jobs of the failed function, which are recorded', async () => {
     await using cluster = await testCluster();
-    const client = await cluster.connect({ trackHolding });
+    const client = await cluster.connect(isTracked ? {} : AS_IN_BROWSER);
     const steps: string[] = [];
     let outer: AbortSignal | undefined;
     // They share a lock, so one runs at the throw, and one waits.
     const send = (key: string): Promise<unknown> =>
-      client.once('invoice', { key }, async () => {
+      client.once('invoice', { key, keep: '1d' }, async () => {
         steps.push(`charge ${key}`);
         await cluster.sleep('1s');
         outer?.throwIfAborted();
@@ -107,10 +108,10 @@ describe.each([true, false])('with trackHolding: %s', (trackHolding) => {
 
   test('a later job that returns at the signal is never recorded without its work', async () => {
     await using cluster = await testCluster();
-    const client = await cluster.connect({ trackHolding });
+    const client = await cluster.connect(isTracked ? {} : AS_IN_BROWSER);
     let sent = 0;
     const send = (signal?: AbortSignal): Promise<unknown> =>
-      client.once('invoice', { key: 'x' }, () => void (signal?.aborted === true || sent++));
+      client.once('invoice', { key: 'x', keep: '1d' }, () => void (signal?.aborted === true || sent++));
     const failed = client.withLock('a', ({ signal }) =>
       Promise.all([cluster.sleep('1s').then(() => send(signal)), Promise.reject(BAD_ROW)]),
     );
@@ -124,7 +125,7 @@ describe.each([true, false])('with trackHolding: %s', (trackHolding) => {
 test('a job around the failed function is recorded, although a leftover branch finds the signal aborted', async () => {
   await using cluster = await testCluster();
   const client = await cluster.connect();
-  const job = client.once('import', { key: 'k' }, async () => {
+  const job = client.once('import', { key: 'k', keep: '1d' }, async () => {
     let branch: Promise<boolean> | undefined;
     const failed = client.withLock('a', ({ signal }) => {
       branch = cluster.sleep('1s').then(() => signal.aborted);

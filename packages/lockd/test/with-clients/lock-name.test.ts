@@ -12,7 +12,7 @@ test.each<[string, Call]>([
     (client, options) => client.withLock('outer', () => client.withLock('a', options, work)),
   ],
   ['withAll', (client, options) => client.withAll(['a', 'b'], options, work)],
-  ['once', (client, options) => client.once('a', { key: 'k', ...options }, work)],
+  ['once', (client, options) => client.once('a', { key: 'k', keep: '1d', ...options }, work)],
   ['withPermit', (client, options) => client.semaphore('a', { limit: 1 }).withPermit(work, options)],
   ['latch.wait', (client, options) => client.latch('a', { count: 1 }).wait(options)],
   ['keyed.acquire', (client, options) => client.keyed.acquire('a', { lease: '1m', ...options })],

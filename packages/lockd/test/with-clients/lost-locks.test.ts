@@ -147,7 +147,10 @@ test('if an abort listener closes the client, only the lost lock counts', async 
   const { connect, losses } = await setUp();
   const client = await connect();
   await client.acquire('other');
-  (await client.acquire('a', { maxHold: '2s' })).signal.addEventListener('abort', () => void client.close());
+  (await client.acquire('a', { maxHold: '2s' })).signal.addEventListener(
+    'abort',
+    () => void client.close({ force: true }),
+  );
   expect(await losses()).toEqual({ listed: ['app/a max-hold'], counted: { 'max-hold': 1 } });
 });
 
@@ -157,7 +160,7 @@ test('if an abort listener closes the client, the lockDelay of the lost lock sti
   const lock = await client.acquire('a', { maxHold: '2s', lockDelay: '10s' });
   lock.signal.addEventListener('abort', () => void client.close());
   await cluster.advance('5s');
-  expect((await other.tryAcquire('a')).ok).toBe(false);
+  expect(await other.tryLock('a')).toBeUndefined();
   expect(await losses()).toEqual({ listed: ['app/a max-hold'], counted: { 'max-hold': 1 } });
 });
 

@@ -6,14 +6,15 @@ test('withPermit and election.run take their options before or after the functio
   const { a } = await setUp();
   const [semaphore, election] = [a.semaphore('permits', { limit: 1 }), a.election('leader')];
   const options = { metadata: { order: 'any' } };
-  const body = async (lock: HeldLock) => (await a.inspect(lock.name)).holders[0]?.metadata?.['order'];
+  const body = async (lock: HeldLock) =>
+    (await a.inspect(lock.name, { signal: lock.signal })).holders[0]?.metadata?.['order'];
   const results: (string | undefined)[] = [
     await semaphore.withPermit(options, body),
     await semaphore.withPermit(body, options),
     await election.run(options, body),
     await election.run(body, options),
     await semaphore.withPermit(undefined, (permit) => permit.name),
-    await election.run(undefined, (term) => term.name),
+    await election.run(undefined, (term) => term.release().then(() => term.name)),
   ];
   expect(results).toEqual(['any', 'any', 'any', 'any', 'permits', 'leader']);
   await expect(election.run({ signal: AbortSignal.abort() }, body)).rejects.toMatchObject({ name: 'AbortError' });

@@ -1,5 +1,7 @@
 /** Tests when `once` and `cronJob` record a job as completed. */
+
 import type { HeldLock, LockClient } from '@lockd/client';
+import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import { type TestCluster, testCluster } from 'lockd/testing';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 
@@ -55,7 +57,7 @@ const VARIANTS = [
 ] as const;
 const variants = process.env['QUICK_TESTS'] === '1' ? VARIANTS.slice(0, 1) : VARIANTS;
 
-describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
+describe.each(variants)('with async context: %s, %s', (isTracked, call) => {
   /** How each job has ended: `recorded`, the reason of a `LockLost`, or another error's code. */
   let outcomes: Record<string, string>;
   let started: string[];
@@ -63,7 +65,7 @@ describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
   beforeEach(async () => {
     const prefix = `${++testCount}:`;
     vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    client = await cluster.connect({ prefix, trackHolding, onReleaseError: ignore });
+    client = await cluster.connect({ prefix, ...(!isTracked && AS_IN_BROWSER), onReleaseError: ignore });
     other = await cluster.connect({ prefix });
     [outcomes, started] = [{}, []];
     return () => cluster.advanceUntil(Promise.all([client.close(), other.close()])).then(ignore);
@@ -71,7 +73,7 @@ describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
 
   async function job(body: Body, key = 'job', name = key): Promise<void> {
     try {
-      await client[call](name, { key }, (lock) => (started.push(key), body(lock)));
+      await client[call](name, { key, keep: '1d' }, (lock) => (started.push(key), body(lock)));
       outcomes[key] = 'recorded';
     } catch (error) {
       const { reason, code } = error as { readonly reason?: string; readonly code: string };
@@ -118,7 +120,7 @@ describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
         'is held inside the job, its signal is read, and the job ends within the drain',
         around,
         drain,
-        kind === 'term' && trackHolding ? 'client-closed' : 'recorded',
+        kind === 'term' && isTracked ? 'client-closed' : 'recorded',
       ],
       [
         'encloses the job, its signal is not read, and the client closes',
@@ -146,7 +148,7 @@ describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
         'client-closed',
       ],
       ['is held inside the job, its signal is read, and the client closes', around, close, 'client-closed'],
-      ['encloses the job and is lost, and its signal is read', inside, lose, trackHolding ? loss : 'recorded'],
+      ['encloses the job and is lost, and its signal is read', inside, lose, isTracked ? loss : 'recorded'],
       [
         'encloses the job and is lost, and its signal is not read',
         () => under(() => job(() => work())),
@@ -157,7 +159,7 @@ describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
         'encloses the job and is lost before an intermediate lock is acquired, and its signal is read',
         () => under(({ signal }) => work(signal).then(() => client.withLock('z', () => job(() => work(signal))))),
         lose,
-        trackHolding ? loss : 'recorded',
+        isTracked ? loss : 'recorded',
       ],
       ['is held inside the job and lost, and its signal is read', around, lose, 'recorded'],
       [
@@ -193,7 +195,7 @@ describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
       'an unrelated signal is aborted by close()',
       () => Promise.all([client.withLock('x', ({ signal }) => work(signal)), job(() => work())]),
       close,
-      trackHolding ? 'recorded' : 'client-closed',
+      isTracked ? 'recorded' : 'client-closed',
     ],
     [
       'it ends within the drain while an unrelated election leader runs',
@@ -264,7 +266,7 @@ describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
     });
 
     // oxlint-disable-next-line vitest/no-conditional-tests -- This needs tracking, and CI counts a skipped test as failed.
-    if (trackHolding)
+    if (isTracked)
       test('close({ drain }) of an election leader waits for a job that its callback runs on another client', async () => {
         const leader = await cluster.connect();
         const program = leader.election('x').run(({ signal }) => job(() => work(signal)));
@@ -317,10 +319,12 @@ describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
       await other.acquire('taken');
       const controller = new AbortController();
       const wait = (each: LockClient, signal?: AbortSignal): Promise<unknown> =>
-        each[call]('taken', { key: 'k', signal }, ignore).catch((error: { code?: string }) => error.code ?? error);
+        each[call]('taken', { key: 'k', keep: '1d', signal }, ignore).catch(
+          (error: { code?: string }) => error.code ?? error,
+        );
       let results: unknown;
       const program = lead(async ({ signal }) => {
-        const waits = [wait(client, controller.signal), wait(trackHolding ? other : client), work(signal)];
+        const waits = [wait(client, controller.signal), wait(isTracked ? other : client), work(signal)];
         await cluster.sleep(100);
         controller.abort('enough');
         results = await Promise.all(waits);
@@ -337,11 +341,11 @@ describe.each(variants)('with trackHolding: %s, %s', (trackHolding, call) => {
       };
       const program = lead(({ signal }) => Promise.all([0, 300, 600].map((afterMs) => loop(signal, afterMs))));
       await run(program, drain);
-      expect(started.map((key) => outcomes[key])).toEqual(Array(trackHolding ? 3 : 5).fill('recorded'));
+      expect(started.map((key) => outcomes[key])).toEqual(Array(isTracked ? 3 : 5).fill('recorded'));
     });
 
     // oxlint-disable-next-line vitest/no-conditional-tests -- This needs tracking, and CI counts a skipped test as failed.
-    if (trackHolding)
+    if (isTracked)
       test.each([
         ['20s', 'recorded'],
         ['1s', 'client-closed'],

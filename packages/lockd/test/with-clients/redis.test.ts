@@ -58,7 +58,7 @@ test('every command of the Redis adapter applies its client’s prefix', async (
 
 test('the value of a Redis lock appears in no listing and no error', async () => {
   await redis.setnx('job', 'the secret');
-  expect(JSON.stringify([await other.list(), await other.tryAcquire('job')])).not.toContain('secret');
+  expect(JSON.stringify([await other.list(), await other.tryLock('job')])).not.toContain('secret');
 });
 
 test('a Redis adapter lock expires exactly after its duration, and an extend can shorten it', async () => {

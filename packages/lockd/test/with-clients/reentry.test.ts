@@ -22,12 +22,12 @@ test.each([
     expect(inner.signal.reason).toMatchObject({ reason });
     expect([inner.held, outer.held, outer.holdCount]).toEqual([false, true, 1]);
     await outer.release();
-    expect(await client.tryAcquire('x')).toMatchObject({ ok: true });
+    expect(await client.tryLock('x')).toBeDefined();
   },
 );
 
 test("the cluster's refusal of a nested acquire names only the remedies of the SDK", async () => {
-  const tracking = await cluster.connect({ trackHolding: true });
+  const tracking = await cluster.connect();
   await expect(cluster.advanceUntil(tracking.withLock('x', () => tracking.acquire('x')))).rejects.toThrow(
     /^the caller holds "x", so it would wait for itself \(if the enclosing call/,
   );
@@ -50,9 +50,9 @@ test('a re-entry cannot downgrade the exclusive lock around it', async () => {
   const inner = await client.acquire('x', { reentrant: outer });
   await expect(inner.downgrade()).rejects.toMatchObject({ code: 'LOCKD_CONFLICT' });
   await inner.release();
-  expect(await other.tryAcquire('x', { mode: 'shared' })).toMatchObject({ ok: false });
+  expect(await other.tryLock('x', { mode: 'shared' })).toBeUndefined();
   await outer.downgrade();
-  expect(await other.tryAcquire('x', { mode: 'shared' })).toMatchObject({ ok: true });
+  expect(await other.tryLock('x', { mode: 'shared' })).toBeDefined();
 });
 
 test('a caller that holds only a shared re-entry of its released exclusive lock gets another shared lock ahead of a waiting writer', async () => {
@@ -107,7 +107,7 @@ describe('the `minHold` of a re-entry counts from that re-entry', () => {
       if (hasFailover) await cluster.killLeader();
       await cluster.advance('70s');
       await outer.release();
-      expect(await client.tryAcquire('x')).toMatchObject({ ok: true });
+      expect(await client.tryLock('x')).toBeDefined();
     },
   );
 
@@ -118,9 +118,9 @@ describe('the `minHold` of a re-entry counts from that re-entry', () => {
     await cluster.advance('40s');
     await outer.release();
     await cluster.advance(19_990);
-    expect(await client.tryAcquire('x')).toMatchObject({ ok: false });
+    expect(await client.tryLock('x')).toBeUndefined();
     await cluster.advance('5s');
-    expect(await client.tryAcquire('x')).toMatchObject({ ok: true });
+    expect(await client.tryLock('x')).toBeDefined();
   });
 });
 
@@ -132,7 +132,7 @@ test('`reentrant: true` is refused with its remedy, inside and outside the lock'
   await client.withLock('a', { reentrant: false }, async (lock) => {
     await expect(client.withLock('a', options, body)).rejects.toMatchObject(refusal);
     await expect(client.tryLock('a', options)).rejects.toMatchObject(refusal);
-    await expect(client.once('a', { ...options, key: 'k' }, body)).rejects.toMatchObject(refusal);
+    await expect(client.once('a', { keep: '1d', ...options, key: 'k' }, body)).rejects.toMatchObject(refusal);
     expect(await client.withLock('a', { reentrant: lock }, ({ holdCount }) => holdCount)).toBe(2);
   });
   expect(body).not.toHaveBeenCalled();

@@ -19,9 +19,9 @@ const HOLDS: Record<string, (client: LockClient) => Promise<HeldLock>> = {
   'several names': (client) => client.acquireAll(['a', 'b']),
   permits: (client) => client.semaphore('a', { limit: 3 }).acquire({ permits: 2 }),
   'the lock of a finished withLock': (client) => client.withLock('a', (lock) => lock),
-  'a finished term': (client) => client.election('a').run((term) => term),
+  'a finished term': (client) => client.election('a').run((term) => term.release().then(() => term)),
   'a finished job': async (client) => {
-    const result = await client.once('a', { key: 'k' }, (lock) => lock);
+    const result = await client.once('a', { key: 'k', keep: '1d' }, (lock) => lock);
     return result.ran ? result.value : expect.unreachable();
   },
 };

@@ -20,7 +20,7 @@ test('a cancelled wait leaves no minHold reservation, even if the cancel races w
   await released;
   await expect(waits).rejects.toThrow('gave up');
   await cluster.advance('5s');
-  expect(await third.tryAcquire('report')).toMatchObject({ ok: true });
+  expect(await third.tryLock('report')).toBeDefined();
 });
 
 test('a minHold reservation ends on time although the leader is killed during it', { tags: 'thorough' }, async () => {
@@ -28,12 +28,15 @@ test('a minHold reservation ends on time although the leader is killed during it
   const period = { minHold: '110s' } as const;
   await cluster.advanceUntil(one.withLock('report', period, () => cluster.sleep('1s')));
   await cluster.advance('90s');
-  expect(await other.tryAcquire('report', period)).toMatchObject({ ok: false, because: 'minHold' });
+  await expect(other.acquire('report', { ...period, wait: 0 })).rejects.toMatchObject({
+    code: 'LOCKD_BUSY',
+    because: 'minHold',
+  });
   await cluster.advance('10s');
   await cluster.killLeader();
   await cluster.restartNodes();
   await cluster.advance('20s');
-  expect(await other.tryAcquire('report', period)).toMatchObject({ ok: true });
+  expect(await other.tryLock('report', period)).toBeDefined();
 });
 
 test('the lease of a crashed client expires on time although the leader is restarted repeatedly', {
@@ -41,7 +44,7 @@ test('the lease of a crashed client expires on time although the leader is resta
 }, async () => {
   const [dead, waiter] = [await cluster.connect(), await cluster.connect()];
   // With a lock delay, the SDK does not release the lock at the end of the lease. This simulates a crashed process.
-  await dead.acquire('x', { lease: '60s', lockDelay: 1 });
+  await dead.acquire('x', { lease: '60s', lockDelay: '1ms' });
   const startMs = cluster.date.getTime();
   let waitedMs: number | undefined;
   void waiter.acquire('x', { wait: '1h' }).then(() => {
@@ -70,5 +73,5 @@ test('inspect() and busy errors report a minHold reservation, and unreserve() en
     '"report" is taken: `minHold` keeps it reserved for another 3600000 ms',
   );
   expect(await client.unreserve('report')).toBe(1);
-  expect(await client.tryAcquire('report')).toMatchObject({ ok: true });
+  expect(await client.tryLock('report')).toBeDefined();
 });

@@ -170,7 +170,7 @@ class World {
 
   async #pause(ms: number): Promise<void> {
     const { client, name } = this.#live[0] as Instance;
-    const until = (await this.#await(client.pauseSchedule(name, { for: ms, wait: '20m' })))?.getTime();
+    const until = (await this.#await(client.pauseSchedule(name, { for: `${ms}ms`, wait: '20m' })))?.getTime();
     // A pause also skips a tick that is due, and could still start.
     const dueMs = this.#history.options.catchUp === undefined ? this.#history.periodMs : 20 * SECOND;
     if (until !== undefined) this.#note('paused', until - ms - dueMs, until);

@@ -267,7 +267,7 @@ class World {
   /** Records more jobs under each schedule's name than `inspect` shows. */
   async #recordOtherJobs(): Promise<void> {
     const keys = Array.from({ length: 25 }, (_, job) => `job ${job} at ${this.#now}`);
-    const jobs = NAMES.flatMap((name) => keys.map((key) => this.#observer.once(name, { key }, () => {})));
+    const jobs = NAMES.flatMap((name) => keys.map((key) => this.#observer.once(name, { key, keep: '1d' }, () => {})));
     let isDone = false;
     void Promise.all(jobs).then(() => (isDone = true));
     await this.#passUntil(() => isDone);

@@ -51,7 +51,7 @@ describe('the record that a schedule exists', () => {
     const { cluster, a, schedule, notes } = await setUp();
     schedule(a, DAILY);
     await cluster.advance('3s');
-    await a.once('job', { key: noteKey({ type: 'forgotten' }) }, () => {});
+    await a.once('job', { key: noteKey({ type: 'forgotten' }), keep: '1d' }, () => {});
     schedule(a, DAILY);
     await cluster.advance(100);
     expect(await notes()).toMatchObject([{ type: 'exists' }]);
@@ -222,12 +222,21 @@ describe('gaps', () => {
 });
 
 describe('mistakes', () => {
-  test('a pattern with both day and weekday warns once', async () => {
-    const { a, schedule, warnings } = await setUp();
-    schedule(a, HOURLY);
-    expect(warnings()).toEqual([]);
-    for (const pattern of ['0 9 1-7 * 1', '0 9 1-7 * 2']) schedule(a, pattern);
-    expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_SCHEDULE_AMBIGUOUS /)]);
+  test('a pattern with both day and weekday is refused, and each advised pattern has its meaning', async () => {
+    const { a, schedule } = await setUp();
+    const advice = /To require both, write 0 2 2-8 \* \+1\. For either, write 0 2 \* \* \*, /;
+    expect(() => schedule(a, '0 2 2-8 * 1')).toThrow(advice);
+    expect(schedule(a, '0 2 2-8 * +1').next).toEqual(new Date('2027-03-08T02:00Z'));
+    expect(schedule(a, '0 2 * * *').next).toEqual(new Date('2027-03-02T02:00Z'));
+  });
+
+  test('runNow() refuses a `scheduledAt`, and ignores the arguments that a callback gets', async () => {
+    const { a, schedule, starts } = await setUp();
+    const job: { runNow(given: unknown): Promise<unknown> } = schedule(a, HOURLY);
+    await expect(job.runNow({ scheduledAt: new Date(0) })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+    expect(starts).toEqual([]);
+    for (const given of ['SIGUSR2', null, { url: '/run' }]) await job.runNow(given);
+    expect(starts).toHaveLength(3);
   });
 
   test.each([true, false])(

@@ -12,7 +12,7 @@ async function open() {
   const operator = await scene.connect();
   const row = async () => (await cluster.advanceUntil(operator.listSchedules()))[0];
   const pause = (seconds: number) =>
-    cluster.advanceUntil(operator.pauseSchedule('job', { for: 1000 * seconds, metadata: { by: 'ops' } }));
+    cluster.advanceUntil(operator.pauseSchedule('job', { for: `${seconds}s`, metadata: { by: 'ops' } }));
   const expectQuiet = async (): Promise<void> => {
     expect([errors, warnings(), (await row())?.state]).toEqual([[], [], 'ok']);
   };

@@ -48,11 +48,11 @@ describe('maxHold', () => {
 
   test('a nested once() that the limit cuts short is not recorded', async () => {
     const { cluster, a, schedule } = await setUp();
-    schedule(a, DAILY, (tick) => a.once('mail', { key: '1' }, () => untilAborted(tick).catch(() => {})), {
+    schedule(a, DAILY, (tick) => a.once('mail', { key: '1', keep: '1d' }, () => untilAborted(tick).catch(() => {})), {
       maxHold: '1s',
     });
     await cluster.advance('4s');
-    expect(await a.once('mail', { key: '1' }, () => {})).toMatchObject({ ran: true });
+    expect(await a.once('mail', { key: '1', keep: '1d' }, () => {})).toMatchObject({ ran: true });
   });
 
   test('a hung run that has lost its lock counts as a crash, and is resumed on the same client', async () => {

@@ -113,7 +113,7 @@ describe('the listing of a schedule without an instance', () => {
     await cluster.advance('30s');
     await jumpTo(time);
     const client = await connect();
-    await client.once('job', { key: `2027-03-${time}:00.000Z` }, () => {});
+    await client.once('job', { key: `2027-03-${time}:00.000Z`, keep: '1d' }, () => {});
     expect(await client.listSchedules()).toMatchObject([{ state }]);
   });
 

@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { ScheduledJob, Tick } from '@lockd/client';
+import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import { ticksOf } from '@lockd/client/schedule-format';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { DAILY, MINUTELY, PREFIX, setUp, untilAborted } from './schedule-fixture.ts';
@@ -213,7 +214,9 @@ describe('failures', () => {
   test('a scheduled callback can re-enter its own lock, and run nested once() jobs', async () => {
     const { cluster, a, errors, schedule, states } = await setUp();
     const nested = vi.fn<() => void>();
-    schedule(a, DAILY, (tick) => a.withLock('job', { reentrant: tick }, () => a.once('mail', { key: '1' }, nested)));
+    schedule(a, DAILY, (tick) =>
+      a.withLock('job', { reentrant: tick }, () => a.once('mail', { key: '1', keep: '1d' }, nested)),
+    );
     await cluster.advance('3s');
     expect([nested.mock.calls.length, errors, await states()]).toEqual([1, [], ['01T03:00 finished']]);
   });
@@ -240,11 +243,11 @@ describe('failures', () => {
   });
 });
 
-describe.each([true, false])('close(), with trackHolding: %s', (trackHolding) => {
+describe.each([true, false])('close(), with async context: %s', (isTracked) => {
   test('a scheduled run that close() interrupts is rerun by another client, after any number of shutdowns', async () => {
     const { cluster, connect, b, starts, errors, schedule, states } = await setUp();
     for (let deploy = 0; deploy < 12; deploy++) {
-      const client = await connect({ trackHolding });
+      const client = await connect(isTracked ? {} : AS_IN_BROWSER);
       schedule(client, DAILY, (tick) => (deploy % 2 === 0 ? untilAborted(tick) : untilAborted(tick).catch(() => {})));
       await cluster.advance(deploy === 0 ? '3s' : 100);
       await cluster.advanceUntil(client.close());
@@ -257,7 +260,7 @@ describe.each([true, false])('close(), with trackHolding: %s', (trackHolding) =>
 
   test('a scheduled run that finishes within close({ drain }) is recorded, and no further run starts', async () => {
     const { cluster, connect, starts, errors, schedule, states } = await setUp();
-    const client = await connect({ trackHolding });
+    const client = await connect(isTracked ? {} : AS_IN_BROWSER);
     const job = schedule(client, DAILY, ({ signal }) => cluster.sleep('5s').then(() => signal.throwIfAborted()));
     const other = vi.fn<() => void>();
     client.schedule('other', '3 * * * * *', other);
@@ -270,7 +273,7 @@ describe.each([true, false])('close(), with trackHolding: %s', (trackHolding) =>
 
   test('a scheduled run is recorded as interrupted if close({ drain }) ends a watch that it waits on', async () => {
     const { cluster, connect, errors, schedule, states } = await setUp();
-    const client = await connect({ trackHolding });
+    const client = await connect(isTracked ? {} : AS_IN_BROWSER);
     schedule(client, DAILY, async () => {
       for await (const _ of client.watch('input'));
     });

@@ -48,7 +48,7 @@ test('a deploy can turn a lock into a semaphore, and permits are never held toge
   expect(await after.inspect('jobs')).toMatchObject({ holderCount: 1, waiterCount: 2 });
   await lock.release();
   await Promise.all(permits);
-  expect(await before.tryAcquire('jobs')).toMatchObject({ ok: false, because: 'holder' });
+  await expect(before.acquire('jobs', { wait: 0 })).rejects.toMatchObject({ code: 'LOCKD_BUSY', because: 'holder' });
 });
 
 test('nesting a lock and a permit of the same name fails with LOCKD_SELF_DEADLOCK', async () => {

@@ -101,7 +101,10 @@ test('after a raise, the later requests of another object still have its own lim
   ask(1);
   await cluster.advanceUntil(semaphore.setLimit(10));
   const others = b.semaphore('exports', { limit: 2 });
-  expect([(await others.tryAcquire()).ok, (await semaphore.tryAcquire()).ok]).toEqual([false, true]);
+  expect([(await others.tryPermit()) !== undefined, (await semaphore.tryPermit()) !== undefined]).toEqual([
+    false,
+    true,
+  ]);
 });
 
 test('once setLimit has resolved, the cluster has its limit, whenever the requests of its object were made', async () => {

@@ -23,7 +23,7 @@ const OUTER = {
   withLock: (name, options, body) => client.withLock(name, options, body),
   shared: (name, options, body) => client.withLock(name, { ...options, ...SHARED }, body),
   withAll: (name, options, body) => client.withAll([`${name} too`, name], options, body),
-  once: (name, options, body) => client.once(name, { ...options, key: 'outer' }, body),
+  once: (name, options, body) => client.once(name, { keep: '1d', ...options, key: 'outer' }, body),
   tick: (name, options, body) => client.schedule(name, '@yearly', { timeZone: 'UTC', ...options }, body).runNow(),
 } satisfies Record<
   string,
@@ -33,8 +33,8 @@ const OUTER = {
 const INNER: Record<string, (name: string, lock: HeldLock, body: Body) => Promise<unknown>> = {
   plain: (name, lock, body) => client.withLock(name, { reentrant: lock }, body),
   endless: (name, lock, body) => client.withLock(name, { reentrant: lock, wait: Number.POSITIVE_INFINITY }, body),
-  tried: (name, lock) => client.tryAcquire(name, { reentrant: lock }),
-  job: (name, lock, body) => client.once(name, { reentrant: lock, key: 'inner' }, body),
+  tried: (name, lock) => client.tryLock(name, { reentrant: lock }),
+  job: (name, lock, body) => client.once(name, { reentrant: lock, key: 'inner', keep: '1d' }, body),
   deep: (name, lock, body) =>
     client.withLock(`${name} between`, () => client.withLock(name, { reentrant: lock }, body)),
   reader: (name, _, body) => client.withLock(name, SHARED, body),
@@ -112,21 +112,25 @@ test('an abandoned tick records no nested job that may have stopped for its sign
   let nested: unknown;
   OUTER.tick('a', { maxHold: '1s' }, async ({ signal }) => {
     await cluster.sleep('2s');
-    nested = await client.once('mail', { key: 'k' }, () => signal.aborted).catch((error: unknown) => error);
+    nested = await client.once('mail', { key: 'k', keep: '1d' }, () => signal.aborted).catch((error: unknown) => error);
   }).catch(nothing);
   await cluster.advance('3s');
   expect(nested).toMatchObject({ reason: 'max-hold' });
-  expect(await rival.once('mail', { key: 'k' }, nothing)).toMatchObject({ ran: true });
+  expect(await rival.once('mail', { key: 'k', keep: '1d' }, nothing)).toMatchObject({ ran: true });
 });
 
 test.each<[string, (work: Body, tick: HeldLock) => Promise<unknown>]>([
-  ['a', (work, tick) => client.once('a', { reentrant: tick, key: 'k' }, work)],
-  ['mail', (work, tick) => client.once('mail', { key: 'k' }, () => client.withLock('a', { reentrant: tick }, work))],
+  ['a', (work, tick) => client.once('a', { reentrant: tick, key: 'k', keep: '1d' }, work)],
+  [
+    'mail',
+    (work, tick) =>
+      client.once('mail', { key: 'k', keep: '1d' }, () => client.withLock('a', { reentrant: tick }, work)),
+  ],
 ])("a job on %j is not recorded if a tick's maxHold aborts the signal of its re-entry", async (name, job) => {
   const untilAborted: Body = ({ signal }) => new Promise((resolve) => signal.addEventListener('abort', resolve));
   OUTER.tick('a', { maxHold: '1s' }, (tick) => job(untilAborted, tick)).catch(nothing);
   await cluster.advance('2s');
-  expect(await rival.once(name, { key: 'k' }, nothing)).toMatchObject({ ran: true });
+  expect(await rival.once(name, { key: 'k', keep: '1d' }, nothing)).toMatchObject({ ran: true });
 });
 
 test("an abandoned tick's re-entry still gets the loss after close(), whose rejection would not yield", async () => {

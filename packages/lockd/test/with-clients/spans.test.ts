@@ -34,15 +34,14 @@ async function setUpTracing() {
 
 test.each<[string, (client: LockClient, options: { wait: 0 }) => Promise<unknown>]>([
   ['acquire', (client, options) => client.acquire('x', options)],
-  ['tryAcquire', (client) => client.tryAcquire('x')],
   ['tryLock', (client) => client.tryLock('x')],
   ['withLock', (client, options) => client.withLock('x', options, nothing)],
   ['acquireAll', (client, options) => client.acquireAll(['x', 'y'], options)],
   ['withAll', (client, options) => client.withAll(['x', 'y'], options, nothing)],
-  ['once', (client, options) => client.once('x', { ...options, key: 'k' }, nothing)],
+  ['once', (client, options) => client.once('x', { keep: '1d', ...options, key: 'k' }, nothing)],
   ['cronJob', (client, options) => client.cronJob('x', { ...options, key: 'k' }, nothing)],
   ['semaphore.acquire', (client, options) => client.semaphore('x', { limit: 1 }).acquire(options)],
-  ['semaphore.tryAcquire', (client) => client.semaphore('x', { limit: 1 }).tryAcquire()],
+  ['semaphore.tryPermit', (client) => client.semaphore('x', { limit: 1 }).tryPermit()],
   ['semaphore.withPermit', (client, options) => client.semaphore('x', { limit: 1 }).withPermit(options, nothing)],
 ])("%s adds a span to its caller's trace, and a busy lock is no error", async (name, call) => {
   const { a, client, active, ended } = await setUpTracing();
@@ -70,8 +69,8 @@ test('a wait has one span through a failover and a lost session, which ends befo
 
 test('re-entries, repeated jobs and Web Locks have spans, and cancelled waits cause no unhandled rejection', async () => {
   const { a, cluster, client, ended } = await setUpTracing();
-  await client.once('x', { key: 'k' }, (lock) => client.withLock('x', { reentrant: lock }, nothing));
-  await client.once('x', { key: 'k' }, nothing);
+  await client.once('x', { key: 'k', keep: '1d' }, (lock) => client.withLock('x', { reentrant: lock }, nothing));
+  await client.once('x', { key: 'k', keep: '1d' }, nothing);
   await client.locks.request('x', nothing);
   await a.acquire('x');
   void client.acquire('x', { signal: AbortSignal.abort() });

@@ -1,5 +1,7 @@
 /** Tests the warnings of work that `close()` cuts off. */
+
 import type { CloseOptions, HeldLock, LockClient } from '@lockd/client';
+import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import type { TestCluster, TestConnectOptions } from 'lockd/testing';
 import { expect, test, vi } from 'vitest';
 import { DAILY, never, setUp } from './schedule-fixture.ts';
@@ -11,7 +13,7 @@ interface Settings {
   losesQuorum?: boolean;
 }
 
-const KEY = { key: 'k' };
+const KEY = { key: 'k', keep: '1d' } as const;
 const ignore = (): void => {};
 const obey = ({ signal }: HeldLock) => new Promise((resolve) => signal.addEventListener('abort', resolve));
 const like = (...patterns: RegExp[]) => patterns.map((pattern) => expect.stringMatching(pattern));
@@ -29,13 +31,13 @@ async function warningsOf(start: Start, { connect, close, losesQuorum }: Setting
 }
 
 test.each<[string, Start, string]>([
-  ['withLock', (client) => client.withLock('a', never), 'Stop the work'],
-  ['a function that has lost its lock', (client) => client.withLock('a', { maxHold: '1s' }, never), 'Stop the work'],
-  ['once', (client) => client.once('a', KEY, never), 'Stop the work'],
+  ['withLock', (client) => client.withLock('a', never), 'longer `drain`'],
+  ['a function that has lost its lock', (client) => client.withLock('a', { maxHold: '1s' }, never), 'longer `drain`'],
+  ['once', (client) => client.once('a', KEY, never), 'longer `drain`'],
   ['cronJob', (client) => client.cronJob('a', KEY, never), 'use `schedule`'],
-  ['a tick', (client) => client.schedule('a', DAILY, { timeZone: 'UTC' }, never), 'before each item'],
-  ['a leader', (client) => client.election('a').run(never), 'Stop the work'],
-  ['a Web Lock', (client) => client.locks.request('a', never), 'Stop the work'],
+  ['a tick', (client) => client.schedule('a', DAILY, { timeZone: 'UTC' }, never), 'longer `drain`'],
+  ['a leader', (client) => client.election('a').run(never), 'longer `drain`'],
+  ['a Web Lock', (client) => client.locks.request('a', never), 'longer `drain`'],
   ['acquire', (client) => client.acquire('a'), 'Release a lock from `acquire`'],
 ])('close() names the work of %s that it gives up on, and the cure', async (_, start, cure) => {
   const warnings = await warningsOf(start);
@@ -57,10 +59,10 @@ test('close() names the batch that has shortened the time for a cleanup', async 
   expect(warnings).toEqual(like(/"a" did not finish within 1400 ms.*raise `releaseTimeout`.*batch has used 600 ms/));
 });
 
-test('close() without a drain names the locks from acquire that it has released, in one warning', async () => {
+test('close() without a drain names the locks from acquire that stay held, in one warning', async () => {
   const start: Start = (client) => Promise.all([client.acquire('a'), client.tryLock('b')]);
   expect(await warningsOf(start, { close: { drain: 0 } })).toEqual(
-    like(/^LOCKD_WORK_UNFINISHED close\(\) has released "a", "b" after waiting 1000 ms.*force: true.*`drain`/),
+    like(/^LOCKD_WORK_UNFINISHED work under "a", "b" did not finish within 1000 ms.*stay held.*force: true.*`drain`/),
   );
 });
 
@@ -83,21 +85,22 @@ test.each<[string, Start]>([
   ],
 ])('close() reports a cronJob that %s, also beside `onReleaseError`', async (_, start) => {
   expect(await warningsOf(start, { connect: { onReleaseError: ignore } })).toEqual(
-    like(/^LOCKD_WORK_UNFINISHED close\(\) has interrupted `cronJob` "a" \(k\).*use `schedule`/),
+    like(/^LOCKD_RESULT_UNRECORDED close\(\) has interrupted .*`cronJob` "a" \(k\).*use `schedule`/),
   );
 });
 
-test.each([true, false])('close() reports a nested job that has returned (trackHolding: %s)', async (trackHolding) => {
-  const start: Start = (client) => client.withLock('a', () => client.once('item', KEY, obey));
-  expect(await warningsOf(start, { connect: { trackHolding } })).toEqual(
-    like(
-      /^LOCKD_RESULT_UNRECORDED `once` "item" \(k\) has returned after close\(\).*before each item.*half of `releaseTimeout`/,
-    ),
-  );
-});
+test.each([true, false])(
+  'close() reports a nested job that it has interrupted (async context: %s)',
+  async (isTracked) => {
+    const start: Start = (client) => client.withLock('a', () => client.once('item', KEY, obey));
+    expect(await warningsOf(start, { connect: isTracked ? {} : AS_IN_BROWSER })).toEqual(
+      like(/^LOCKD_RESULT_UNRECORDED close\(\) has interrupted .*`once` "item" \(k\)\. .*`drain`/),
+    );
+  },
+);
 
 test.each([
-  ['return', obey, 4, /997 times.*"3" \(k\).* and 957 more/],
+  ['return', obey, 1, /"0" \(k\), .* and 990 others/],
   ['hang', never, 1, /"a", "0", .* and 991 others did not finish/],
 ])('a thousand items that %s give a few lines', { tags: 'thorough' }, async (_, item, count, last) => {
   const warnings = await warningsOf((client) =>
@@ -112,7 +115,7 @@ test.each<[string, Start, RegExp]>([
   [
     'a tick that stops at its signal',
     (client) => client.schedule('a', DAILY, { timeZone: 'UTC' }, obey),
-    /"a" has stopped(?!.*Stop the work).*crashed/,
+    /"a" has stopped(?!.*longer `drain`).*crashed/,
   ],
   [
     'a function that waits for the cluster',
@@ -127,16 +130,11 @@ test.each<[string, Start, RegExp]>([
 
 test.each<[string, Start, Settings?]>([
   ['a tick that stops at its signal', (client) => client.schedule('a', DAILY, { timeZone: 'UTC' }, obey)],
-  ['a once that stops at its signal', (client) => client.once('a', KEY, obey)],
   [
     'a cronJob that fits the drain',
     (client, cluster) => client.cronJob('a', KEY, (lock) => Promise.race([obey(lock), cluster.sleep('3s')])),
   ],
   ['a cronJob that ends before the deadline', (client, cluster) => client.cronJob('a', KEY, () => cluster.sleep('5s'))],
-  [
-    'a cronJob that fails in the drain',
-    (client, cluster) => client.cronJob('a', KEY, () => cluster.sleep('3s').then(() => JSON.parse(''))),
-  ],
   [
     'a cronJob that has failed with LOCKD_CLOSED before it',
     async (client) => {

@@ -6,7 +6,7 @@ type Start = (client: LockClient, work: () => Promise<void>) => unknown;
 const ignore = (): void => {};
 
 describe.each<[string, Start]>([
-  ['once', (client, work) => client.once('job', { key: 'k' }, work).catch(ignore)],
+  ['once', (client, work) => client.once('job', { key: 'k', keep: '1d' }, work).catch(ignore)],
   ['cronJob', (client, work) => client.cronJob('job', { key: '2027-03-01' }, work).catch(ignore)],
   ['a tick', (client, work) => client.schedule('job', DAILY, { timeZone: 'UTC' }, work)],
   ['runNow', (client, work) => client.schedule('job', '@monthly', { timeZone: 'UTC' }, work).runNow().catch(ignore)],
@@ -79,7 +79,7 @@ test.each([
 
 test('close() reports neither a job that it interrupts, nor one that lost its lock earlier', async () => {
   const { cluster, a, schedule, warnings } = await setUp();
-  await expect(a.once('lost', { key: 'k' }, (lock) => lock.release())).rejects.toThrow('released');
+  await expect(a.once('lost', { key: 'k', keep: '1d' }, (lock) => lock.release())).rejects.toThrow('released');
   schedule(a, DAILY, (tick) => untilAborted(tick).catch(ignore));
   await cluster.advance('3s');
   await cluster.advanceUntil(a.close());

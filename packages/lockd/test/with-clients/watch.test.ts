@@ -1,6 +1,6 @@
 import type { LockClient, NameInfo } from '@lockd/client';
 import { type OpenTestCluster, TestCluster } from 'lockd/service';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 
 let opened: OpenTestCluster;
 let cluster: TestCluster;
@@ -116,7 +116,7 @@ test('a watch reports sessionless locks, permits, reservations, jobs and latches
   expect(await after((await permit).release())).toMatchObject({ holderCount: 0, reservationCount: 1 });
   expect((await after(Promise.resolve())).reservationCount).toBeUndefined();
   expect(await after(team.latch('x', { count: 2 }).countDown('a'))).toMatchObject({ latch: { keys: ['a'] } });
-  await team.once('x', { key: 'monday' }, () => {});
+  await team.once('x', { key: 'monday', keep: '1d' }, () => {});
   expect(await after(Promise.resolve())).toMatchObject({ completions: [{ key: 'monday' }] });
 });
 
@@ -124,7 +124,7 @@ test('election.observe() yields each new leader, and nothing when only the candi
   const { values } = collect(client.election('poller').observe());
   await cluster.advance('1s');
   for (const host of ['a', 'b', 'c']) {
-    void other.election('poller').run(() => cluster.sleep('5s'), { metadata: { host } });
+    void other.election('poller').run((term) => cluster.sleep('5s').then(() => term.release()), { metadata: { host } });
     await cluster.advance('1s');
   }
   await cluster.advance('20s');
@@ -194,18 +194,24 @@ async function untilFree(name: string): Promise<boolean> {
 test.each([0, '2s'] as const)(
   'a once() job is not recorded as done if close() ends a watch that it waits on (drain: %s)',
   async (drain) => {
+    vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     await other.acquire('migration');
-    const job = client.once('job', { key: 'k' }, () => untilFree('migration')).catch((error: unknown) => error);
+    const job = client
+      .once('job', { key: 'k', keep: '1d' }, () => untilFree('migration'))
+      .catch((error: unknown) => error);
     await cluster.advance('1s');
     await cluster.advanceUntil(client.close({ drain }));
     expect(await job).toMatchObject({ code: 'LOCKD_LOST', reason: 'client-closed' });
-    expect(await other.once('job', { key: 'k' }, () => {})).toMatchObject({ ran: true });
+    expect(await other.once('job', { key: 'k', keep: '1d' }, () => {})).toMatchObject({ ran: true });
   },
 );
 
 test('a running once() callback can start watches during close({ drain })', async () => {
   const [first, second] = [await other.acquire('first'), await other.acquire('second')];
-  const job = client.once('job', { key: 'k' }, async () => [await untilFree('first'), await untilFree('second')]);
+  const job = client.once('job', { key: 'k', keep: '1d' }, async () => [
+    await untilFree('first'),
+    await untilFree('second'),
+  ]);
   await cluster.advance('1s');
   const closed = client.close({ drain: '10s' });
   for (const lock of [first, second]) await cluster.advance('1s').then(() => lock.release());

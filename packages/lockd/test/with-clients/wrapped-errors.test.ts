@@ -168,7 +168,8 @@ describe('a scheduled job at close()', () => {
       }
       return tick.each('send', list(), { id }, () => {});
     },
-    'a job inside it': (_, { locks }, wrap) => locks.once('inner', { key: 'k' }, (lock) => request(lock.signal, wrap)),
+    'a job inside it': (_, { locks }, wrap) =>
+      locks.once('inner', { key: 'k', keep: '1d' }, (lock) => request(lock.signal, wrap)),
     'a call that close() has refused': async (_, { locks, sleep }, wrap) => {
       await sleep(300);
       throw wrap(await outside(() => locks.acquire('x')).catch((error: unknown) => error));

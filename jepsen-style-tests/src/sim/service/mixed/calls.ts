@@ -2,8 +2,10 @@
  * The steps of which randomly generated SDK test programs consist. To cover a new SDK call, add an entry here and list
  * it in `surface.ts`. A call that takes a lock must go through `underLock`, which reports it to the checks.
  */
+
 import { type HeldLock, LockdError, LockLost, type ScheduledJob } from '@lockd/client';
 import { StaleToken } from '@lockd/client/fencing';
+import { period } from '../../../periods.ts';
 import { DEPOSIT_PATHS } from '../../world/fenced-account.ts';
 import { Violation } from '../../world/violation.ts';
 import { CHANGE_LIMIT_ARGS, changeLimit } from './change-limit.ts';
@@ -151,19 +153,8 @@ const LOCKS = {
         using(await scope.actor.client.acquire(name, options), step.end, body),
       ),
   }),
-  tryAcquire: call({
-    weight: 1,
-    args: { ...LOCK, ...BARE },
-    options: OPTIONS.ACQUIRE,
-    body: 'locked',
-    run: (scope, step) =>
-      underLock(scope, step, { names: [step.name], style: 'bare' }, async ({ name, options, body }) => {
-        const result = await scope.actor.client.tryAcquire(name, options);
-        if (result.ok) await using(result.lock, step.end, body);
-      }),
-  }),
   tryLock: call({
-    weight: 1,
+    weight: 2,
     args: { ...LOCK, ...BARE },
     options: OPTIONS.ACQUIRE,
     body: 'locked',
@@ -220,8 +211,8 @@ const LOCKS = {
     body: 'locked',
     run: (scope, { limit, ...step }) =>
       underLock(scope, step, { names: [step.name], style: 'bare', limit }, async ({ name, options, body }) => {
-        const result = await scope.actor.client.semaphore(name, { limit }).tryAcquire(permitsWithin(limit, options));
-        if (result.ok) await using(result.lock, step.end, body);
+        const semaphore = scope.actor.client.semaphore(name, { limit });
+        await using(await semaphore.tryPermit(permitsWithin(limit, options)), step.end, body);
       }),
   }),
   once: call({
@@ -231,7 +222,7 @@ const LOCKS = {
     body: 'locked',
     run: (scope, step) =>
       asJob(scope, step, false, ({ name, options, body }) =>
-        scope.actor.client.once(name, { ...options, key: step.key }, body),
+        scope.actor.client.once(name, { keep: '1d', ...options, key: step.key }, body),
       ),
   }),
   cronJob: call({
@@ -327,14 +318,18 @@ const LOCKS = {
       return underLock(scope, { ...step, options: given }, wanted, async ({ name, options, body }) => {
         let startMs = stage.nowMs();
         const ownKey = kind === 'own' ? { key: `the own key number ${++keyCount}` } : undefined;
-        const { key, token, slot, validMs } = await keyed.acquire(name, { ...options, ...ownKey });
+        const { key, token, slot, validMs } = await keyed.acquire(name, {
+          ...options,
+          lease: period(lease),
+          ...ownKey,
+        });
         let untilMs = startMs + validMs;
         const renew = async (): Promise<void> => {
           await stage.sleep(lease / 2);
           startMs = stage.nowMs();
           const again = await (renewal === 'extend'
-            ? keyed.extend(name, key, lease, withSignal(scope, calls))
-            : keyed.acquire(name, { ...options, key, wait: 0, signal: undefined }));
+            ? keyed.extend(name, key, period(lease), withSignal(scope, calls))
+            : keyed.acquire(name, { ...options, lease: period(lease), key, wait: 0, signal: undefined }));
           if (again.token !== token) throw new Violation('one key, one acquisition', `${token} became ${again.token}`);
           untilMs = Math.max(untilMs, startMs + again.validMs);
         };
@@ -769,7 +764,7 @@ const OTHERS = {
       asScheduleChange(
         scope,
         name,
-        scope.actor.client.pauseSchedule(name, { ...withSignal(scope, options), for: ms }),
+        scope.actor.client.pauseSchedule(name, { ...withSignal(scope, options), for: period(ms) }),
       ).catch((error: unknown) => {
         if (!String(error).includes('there is no schedule')) throw error;
       }),
@@ -888,7 +883,9 @@ const OTHERS = {
       const { stage, actor } = scope;
       const [known, askedNs] = [clusterName(actor, name), stage.nowMs() * 1e6];
       stage.latches.counts(known, count, keep, part, askedNs);
-      const missing = await actor.client.latch(name, { count, keep }).countDown(part, withSignal(scope, options));
+      const missing = await actor.client
+        .latch(name, { count, keep: period(keep) })
+        .countDown(part, withSignal(scope, options));
       if (missing === 0) stage.latches.isOpen(known, stage.nowMs() * 1e6);
       else stage.latches.isClosed(known, askedNs, stage.nowMs() * 1e6);
     },
@@ -902,7 +899,9 @@ const OTHERS = {
       const [known, askedNs] = [clusterName(actor, name), stage.nowMs() * 1e6];
       try {
         // Always pass an abort signal, because the wait would never end if no client counted the latch down.
-        await actor.client.latch(name, { count, keep }).wait(withSignal(scope, { signal: 3000, ...options }));
+        await actor.client
+          .latch(name, { count, keep: period(keep) })
+          .wait(withSignal(scope, { signal: 3000, ...options }));
         stage.latches.isOpen(known, stage.nowMs() * 1e6);
       } catch (error) {
         if (isCode(error, 'LOCKD_BUSY')) stage.latches.isClosed(known, askedNs, stage.nowMs() * 1e6);

@@ -1,5 +1,7 @@
 /** Several requests use one keyed lock at once, on two clients. At most one of them may succeed. */
+
 import { type EachLock, type KeyedHold, LockdError } from '@lockd/client';
+import { period } from '../../../periods.ts';
 import { Violation } from '../../world/violation.ts';
 import type { Drawn, Table, WAIT } from './options.ts';
 import { type Actor, type Scope, THROWN, withSignal } from './scope.ts';
@@ -31,7 +33,7 @@ export async function checkout(scope: Scope, step: CheckoutStep): Promise<void> 
   const { keyed } = actor.client;
   cartCounts.set(actor, (cartCounts.get(actor) ?? 0) + 1);
   const names = ['A', 'B'].slice(0, step.seats).map((seat) => `seat ${cartCounts.get(actor)}${seat} of ${actor.name}`);
-  const options = { lease: step.lease, wait: 0 };
+  const options = { lease: period(step.lease), wait: 0 };
   const hold = await (names.length === 1
     ? keyed.acquire(names[0] as string, options)
     : keyed.acquireAll(names, options));

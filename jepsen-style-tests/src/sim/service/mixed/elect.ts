@@ -18,6 +18,7 @@ export function elect(scope: Scope, step: ElectStep): Promise<void> {
     const terms: HeldLock[] = [];
     /** Whether the end of the latest term must not end the candidacy. */
     let isCandidate = false;
+    let hasReturnedAsLeader = false;
     const checkFormerTerms = (): void => {
       if (terms.some(({ signal }) => !signal.aborted))
         stage.fail(new Violation('work stops with its lock', `a term of ${who} has ended without an abort`));
@@ -26,13 +27,16 @@ export function elect(scope: Scope, step: ElectStep): Promise<void> {
       checkFormerTerms();
       if (term.held && !election.isLeader) stage.fail(new Violation('elections', `${who} leads without isLeader`));
       isCandidate = false;
+      hasReturnedAsLeader = term.held;
       // Run the body only in the first term. Otherwise a body that always loses leadership would run again forever.
       if (terms.push(term) > 1) return;
       await prepared.body(term).catch((error: unknown) => {
+        hasReturnedAsLeader = false;
         isCandidate = outlivesErrors || (term.state === 'lost' && error !== THROWN);
         throw error;
       });
       isCandidate = term.state === 'lost';
+      hasReturnedAsLeader = term.held;
     };
     const onError = (error: unknown): void => {
       checkFormerTerms();
@@ -41,6 +45,8 @@ export function elect(scope: Scope, step: ElectStep): Promise<void> {
     try {
       await election.run({ ...prepared.options, onError }, lead);
     } catch (error) {
+      // The SDK refuses such a return, unless the body has read its signal.
+      if (hasReturnedAsLeader && error instanceof LockdError && error.code === 'LOCKD_INVALID') return;
       // The next request may be refused, as in a deadlock.
       if (error instanceof LockdError && !(error instanceof StaleToken)) isCandidate = false;
       throw error;

@@ -2,8 +2,10 @@
  * A simulator workload in which clients compete for the same lock names in three ways: with session locks, with keyed
  * locks (which have no session), and through the Redis adapter.
  */
+
 import { LockdError } from '@lockd/client';
 import { redisForLocks } from '@lockd/client/redis';
+import { period } from '../../../periods.ts';
 import { Violation } from '../../world/violation.ts';
 import type { MixedLane } from './mixed-lane.ts';
 
@@ -26,7 +28,7 @@ type Program = (lane: MixedLane, name: string) => Promise<void>;
 const keyed: Program = async ({ around }, name) => {
   const { client, random, time, stop, keyedClaims } = around;
   const key = `key of ${around.name} at ${time.nowNs()}`;
-  const options = { key, lease: random.between(300, 3000), wait: random.pick([0, 500, 4000]) };
+  const options = { key, lease: period(random.between(300, 3000)), wait: random.pick([0, 500, 4000]) };
   const untilNs = (startNs: number, validMs: number): number => startNs + validMs * CERTAIN_SHARE * 1e6;
   let startNs = time.nowNs();
   const duplicate = random.chance(0.3) ? client.keyed.acquire(name, options).catch(() => undefined) : undefined;
@@ -37,7 +39,7 @@ const keyed: Program = async ({ around }, name) => {
   while (!stop.aborted && random.chance(0.5)) {
     await time.sleep(random.between(0, 400), stop);
     startNs = time.nowNs();
-    const extended = await client.keyed.extend(name, key, random.between(250, 3000)).catch((error: unknown) => {
+    const extended = await client.keyed.extend(name, key, period(random.between(250, 3000))).catch((error: unknown) => {
       if (error instanceof LockdError && error.code === 'LOCKD_NOT_HELD' && time.nowNs() < claim.untilNs)
         throw new Violation('leases last', `${key} has lost ${name} before its lease ended`);
       throw error;

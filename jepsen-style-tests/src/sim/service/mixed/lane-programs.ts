@@ -2,7 +2,9 @@
  * Handwritten SDK programs that simulated clients run beside the generated ones. Their correct outcome is known in
  * advance.
  */
+
 import { type HeldLock, LockdError } from '@lockd/client';
+import { period } from '../../../periods.ts';
 import { DEPOSIT_PATHS, deposit } from '../../world/fenced-account.ts';
 import { Violation } from '../../world/violation.ts';
 import type { MixedLane } from './mixed-lane.ts';
@@ -95,7 +97,7 @@ const once: Program = async (lane) => {
   let start: number | undefined;
   let isCompleted = false;
   try {
-    const result = await client.once('a', { key, wait: 8000, keep: KEEP_MS }, (lock) => {
+    const result = await client.once('a', { key, wait: 8000, keep: period(KEEP_MS) }, (lock) => {
       start = time.nowNs();
       return lane.within(lock, () => lane.work(lock));
     });

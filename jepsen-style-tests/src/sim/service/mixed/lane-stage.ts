@@ -12,7 +12,7 @@ import type { Actor, Grant, Scope, Stage, Witness } from './scope.ts';
 const JUDGED: readonly (keyof typeof CALLS)[] = [
   'withLock',
   'acquire',
-  'tryAcquire',
+  'tryLock',
   'withAll',
   'acquireAll',
   'withPermit',
@@ -80,7 +80,7 @@ export class LaneStage implements Stage, Witness {
   readonly #run: Scope['run'] = async (scope, body = []) => {
     for (const step of body) {
       if (this.#lane.around.stop.aborted) return;
-      const waits = 'workMs' in step && step.call !== 'tryAcquire';
+      const waits = 'workMs' in step && step.call !== 'tryLock';
       await runSteps(scope, [waits ? { ...step, options: { wait: DEFAULT_WAIT_MS, ...step.options } } : step]);
     }
   };

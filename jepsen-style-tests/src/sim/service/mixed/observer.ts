@@ -300,7 +300,7 @@ export class Observer implements Witness {
   hasInterruptedJobsIn(tick: Grant): boolean {
     const { actor, isTracked } = tick.request;
     if (this.#seen.get(tick)?.signal?.aborted === true) return true;
-    // Without `trackHolding`, `close()` takes every lock and watch of the client to be around every job.
+    // In a browser, `close()` takes every lock and watch of the client to be around every job.
     const isClosed = ({ grant, signal }: Seen): boolean =>
       grant.request.actor === actor && isClosedLoss(signal?.reason);
     return !isTracked && (this.#mayInterrupt.has(actor) || [...this.#seen.values()].some(isClosed));

@@ -99,7 +99,7 @@ export async function underLock<Options extends RequestOptions, Result>(
     options,
     key: step.key,
     limit: wanted.limit,
-    isTracked: wanted.style === 'body' && actor.options.trackHolding !== false,
+    isTracked: wanted.style === 'body' && actor.options.asInBrowser !== true,
     isTerm: wanted.isTerm === true,
     enclosing: scope.grants,
     askedMs: wanted.askedMs ?? stage.nowMs(),

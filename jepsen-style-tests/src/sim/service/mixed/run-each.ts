@@ -1,5 +1,7 @@
 /** Calls `each` in a scheduled function of a generated program, and reports its items to the `BatchBook`. */
+
 import { type EachLock, LockLost, type Tick } from '@lockd/client';
+import { period, withUnits } from '../../../periods.ts';
 import { Violation } from '../../world/violation.ts';
 import type { BatchBook, EachCall, ItemRun } from './batch-book.ts';
 import type { Drawn, EACH, Table } from './options.ts';
@@ -91,8 +93,8 @@ export async function runEach(scope: Scope, step: EachStep): Promise<void> {
   const sleep = async (ms: number, signal: AbortSignal | undefined): Promise<void> => {
     await stage.sleep(ms, signal);
     if (step.callsLibrary && signal?.aborted === true) throw new LibraryError(signal.reason);
-    // Without `trackHolding`, a job that follows the signal of another lock must throw.
-    if (actor.options.trackHolding === false) signal?.throwIfAborted();
+    // In a browser, a job that follows the signal of another lock must throw.
+    if (actor.options.asInBrowser === true) signal?.throwIfAborted();
   };
 
   const runItem = (id: number, lock: EachLock): Promise<void> => {
@@ -115,7 +117,7 @@ export async function runEach(scope: Scope, step: EachStep): Promise<void> {
   const runOnce = async (item: ItemRun, outer: EachLock, work: () => Promise<void>): Promise<void> => {
     const job = `${item.job} (once)`;
     let run: ItemRun | undefined;
-    await actor.client.once(`${outer.name}/once`, { key: outer.idempotencyKey, keep: LONG_KEEP_MS }, (lock) => {
+    await actor.client.once(`${outer.name}/once`, { key: outer.idempotencyKey, keep: period(LONG_KEEP_MS) }, (lock) => {
       const own = { tick, job, lock, keepMs: LONG_KEEP_MS, signal: item.signal };
       run = own;
       check(() => book.started(own));
@@ -132,7 +134,7 @@ export async function runEach(scope: Scope, step: EachStep): Promise<void> {
   }
   const list = step.list === 'array' ? ids : step.list === 'generator' ? generator() : asyncGenerator();
   try {
-    const result = await each('send', list, { id: ID_OF[step.id], concurrency, key, keep }, runItem);
+    const result = await each('send', list, withUnits({ id: ID_OF[step.id], concurrency, key, keep }), runItem);
     check(() => book.settled(call, result));
   } catch (error) {
     check(() => book.settled(call, undefined, error));

@@ -1,6 +1,8 @@
 /** Runs one generated program on the test cluster of `lockd/testing`. */
+
 import { AsyncResource } from 'node:async_hooks';
 import { type ConnectOptions, type LockClient, LockdError } from '@lockd/client';
+import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import { type OpenTestCluster, TestCluster } from 'lockd/service';
 import { TransportTap } from '../../../workload/transport-tap.ts';
 import { FencedAccount } from '../../world/fenced-account.ts';
@@ -207,8 +209,10 @@ class ProgramRun implements Stage {
 
   async #connect(name: string, { options, lagMs }: ProgramClient): Promise<Actor> {
     const { cluster, internet, hostOf } = this.#opened;
+    const { asInBrowser, ...others } = options;
     const client = await cluster.connect({
-      ...options,
+      ...others,
+      ...(asInBrowser === true && AS_IN_BROWSER),
       tracer: this.#actors.length % 2 === 1 ? this.#tracer() : undefined,
       onListenerError: (error) => this.fail(error),
       onReleaseError: (error) => {

@@ -1,5 +1,7 @@
 /** The environment in which a program's steps run, and the events that they report. */
+
 import type { HeldLock, HolderInfo, LockClient } from '@lockd/client';
+import { type WithUnits, withUnits } from '../../../periods.ts';
 import type { FencedAccount } from '../../world/fenced-account.ts';
 import type { BatchBook } from './batch-book.ts';
 import type { LatchBook } from './latch-book.ts';
@@ -23,10 +25,7 @@ export interface Request {
   readonly key: string | undefined;
   /** The limit of the semaphore, for permits. */
   readonly limit: number | undefined;
-  /**
-   * Whether the SDK tracks that calls inside the callback hold this lock (`trackHolding`), which deadlock detection
-   * needs.
-   */
+  /** Whether the SDK tracks that calls inside the callback hold this lock, which deadlock detection needs. */
   readonly isTracked: boolean;
   /** Whether the request is a candidacy in a leader election. */
   readonly isTerm: boolean;
@@ -174,12 +173,14 @@ export function jobOf({ names }: Pick<Request, 'names'>, key: string): string {
 }
 
 /**
- * Replaces the numeric `signal` of generated options with an `AbortSignal` that aborts after that many milliseconds.
+ * Replaces the numeric `signal` of generated options with an `AbortSignal` that aborts after that many milliseconds,
+ * and adds the units.
  */
 export function withSignal<Options extends { readonly signal?: number | undefined }>(
   { stage }: Scope,
-  { signal: afterMs, ...others }: Options,
-): Omit<Options, 'signal'> & { readonly signal?: AbortSignal } {
+  { signal: afterMs, ...given }: Options,
+): WithUnits<Omit<Options, 'signal'>> & { readonly signal?: AbortSignal } {
+  const others = withUnits(given);
   if (afterMs === undefined) return others;
   const controller = new AbortController();
   if (afterMs === 0) controller.abort(CANCELLED);

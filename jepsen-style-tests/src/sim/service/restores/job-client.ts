@@ -1,5 +1,6 @@
 import { LockdError } from '@lockd/client';
 import { Chance, type SimulatedProcess } from '@lockd/raft/testing';
+import { period } from '../../../periods.ts';
 import { connectSimulated } from '../connect-simulated.ts';
 import { LoneClient, type LoneContext } from '../lone-client.ts';
 import { workloadTime } from '../workload-time.ts';
@@ -32,7 +33,7 @@ export class JobClient extends LoneClient<JobContext> {
     for (let own = 1; !this.isFinished; own += 1) {
       const job = chance.oneIn(3) ? `job ${own} of ${this.host}` : `job ${chance.between(1, jobs.size + NEW_JOBS)}`;
       try {
-        const { ran } = await client.once('jobs', { key: job, wait: 5_000, keep: KEEP_MS }, async (lock) => {
+        const { ran } = await client.once('jobs', { key: job, wait: 5_000, keep: period(KEEP_MS) }, async (lock) => {
           try {
             jobs.runs(this.host, job, lock);
             tokens.told(this.host, lock.token);

@@ -73,15 +73,8 @@ describe('the target of `connect`', () => {
     expect(() => targetOf({ endpoints: 'a', credentials: 1234 as never })).toThrow(/`credentials` must be a string/);
   });
 
-  test('connect() fails for an invalid endpoint, unless it has a valid one and `strict: false`', () => {
-    const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    expect(() => targetOf({ endpoints: ['a;b'], strict: false })).toThrow(
-      /`endpoints`: "a;b": a host name cannot contain ";"/,
-    );
-    expect(() => targetOf({ endpoints: ['a', 'a;b'] })).toThrow(/cannot contain ";"/);
-    expect(targetOf({ endpoints: ['a', 'a;b'], strict: false }).endpoints).toHaveLength(2);
-    expect(warnings.mock.calls).toMatchObject([[expect.stringMatching(/a;b.*ignored/), {}]]);
-    warnings.mockRestore();
+  test.each([[['a;b']], [['a', 'a;b']]])('connect() fails for the invalid endpoint in %j', (endpoints) => {
+    expect(() => targetOf({ endpoints })).toThrow(/`endpoints`: "a;b": a host name cannot contain ";"/);
   });
 
   test('connect() accepts the endpoints as a string or an array instead of an options object', async () => {

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, type MockInstance, test, vi } from 'vitest';
-import { checkOptions } from '../../../src/api/options/known-options.ts';
+import { checkOptions, warnOfCloseOptions } from '../../../src/api/options/known-options.ts';
 import { webSocketTransport } from '../../../src/index.ts';
 import { connected, connecting, outcome, soon } from '../../support/setup.ts';
 
@@ -13,7 +13,7 @@ const said = (): string[] => warnings.mock.calls.map(([message]) => String(messa
 
 describe('an unknown option', () => {
   test('with a very long name is not repeated whole', () => {
-    checkOptions('acquire', { ['x'.repeat(60_000)]: 1 }, false);
+    warnOfCloseOptions({ ['x'.repeat(60_000)]: 1 });
     expect(said()).toEqual([expect.stringMatching(/^.{1,2100}It is ignored$/)]);
   });
 
@@ -32,36 +32,30 @@ describe('an unknown option', () => {
     ['connect', 'timeout', 'connectTimeout'],
     ['connect', 'url', 'endpoints'],
     ['connect', 'endpoint', 'endpoints'],
-    ['close', 'timeout', 'drain'],
     ['semaphore', 'permits', 'limit'],
     ['once', 'ttl', 'lease'],
   ] as const)(
     'the SDK method %s() reports the unknown option `%s` with an error that suggests the option `%s`',
     (call, typed, meant) => {
-      expect(() => checkOptions(call, { [typed]: 1 }, true)).toThrow(
+      expect(() => checkOptions(call, { [typed]: 1 })).toThrow(
         `\`${call}\` has no option \`${typed}\`: did you mean \`${meant}\`?`,
       );
     },
   );
 
   test('the error for an unknown option lists the valid options if none has a similar name', () => {
-    expect(() => checkOptions('list', { zebra: 1 }, true)).toThrow(
+    expect(() => checkOptions('list', { zebra: 1 })).toThrow(
       /no option `zebra`: the options are limit, after, timeout/,
     );
   });
 
-  test('with `strict: false`, acquire() succeeds, and warns only once', async () => {
-    const { world, client } = await connected({ strict: false });
-    for (const name of ['a', 'b']) {
-      const acquiring = outcome(client.acquire(name, { leaseMs: 1000 } as never));
-      await world.settle();
-      expect(acquiring).toMatchObject({ state: 'fulfilled' });
-    }
-    expect(said()).toEqual(['`acquire` has no option `leaseMs`: did you mean `lease`? It is ignored']);
+  test('of close() warns only once, and suggests the right name', () => {
+    for (const timeout of [1, 2]) warnOfCloseOptions({ timeout });
+    expect(said()).toEqual(['`close` has no option `timeout`: did you mean `drain`? It is ignored']);
   });
 
-  test.each([undefined, true])('with `strict: %s`, is refused by every call', async (strict) => {
-    const { world, cluster, client } = await connected({ strict });
+  test('is refused by every call', async () => {
+    const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('held', { lease: '1m' }));
     const [semaphore, latch] = [client.semaphore('s', { limit: 1 }), client.latch('l', { count: 1 })];
     const election = client.election('e');
@@ -69,15 +63,14 @@ describe('an unknown option', () => {
     const key = 'k'.repeat(32);
     const zebra = (options?: object): never => ({ ...options, zebra: 1 }) as never;
     const calls = [
-      () => connecting(world, cluster, zebra({ strict })),
+      () => connecting(world, cluster, zebra()),
       () => webSocketTransport(zebra()),
       () => client.acquire('a', zebra()),
-      () => client.tryAcquire('a', zebra()),
       () => client.tryLock('a', zebra()),
       () => client.acquireAll(['a'], zebra()),
       () => client.withLock('a', zebra(), fn),
       () => client.withAll(['a'], zebra(), fn),
-      () => client.once('a', zebra({ key }), fn),
+      () => client.once('a', zebra({ key, keep: '1d' }), fn),
       () => client.cronJob('a', zebra({ key }), fn),
       () => client.schedule('a', '@every 1s', zebra(), fn),
       () => client.pauseSchedule('a', zebra({ for: '1h' })),
@@ -100,7 +93,7 @@ describe('an unknown option', () => {
       () => lock.upgrade(zebra()),
       () => lock.downgrade(zebra()),
       () => semaphore.acquire(zebra()),
-      () => semaphore.tryAcquire(zebra()),
+      () => semaphore.tryPermit(zebra()),
       () => semaphore.withPermit(zebra(), fn),
       () => semaphore.setLimit(2, zebra()),
       () => latch.countDown(key, zebra()),
@@ -133,15 +126,16 @@ describe('an unknown option', () => {
     class MouseEvent {
       readonly isTrusted = true;
     }
-    for (const given of [undefined, null, 'SIGTERM', 7, new MouseEvent()]) checkOptions('close', given, true);
+    for (const given of [undefined, null, 'SIGTERM', 7, new MouseEvent()]) warnOfCloseOptions(given);
+    expect(said()).toEqual([]);
   });
 });
 
 test('the error for a boolean option with a value of another type names the option', () => {
-  expect(() => checkOptions('acquire', { background: 'true' }, true)).toThrow(
+  expect(() => checkOptions('acquire', { background: 'true' })).toThrow(
     '`background` must be true or false, not "true"',
   );
-  checkOptions('acquire', { steal: true, background: undefined }, true);
+  checkOptions('acquire', { steal: true, background: undefined });
 });
 
 test('client.on() refuses an unknown event, and a listener that is no function', async () => {

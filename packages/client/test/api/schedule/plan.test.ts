@@ -43,7 +43,7 @@ describe('patterns', () => {
     ['0 3 L * *', '03-31T03:00', '04-30T03:00'],
     ['0 3 * * 5L', '04-30T03:00', '05-28T03:00'],
     ['0 3 * * fri#2', '04-09T03:00', '05-14T03:00'],
-    ['0 3 1 * mon', '03-29T03:00', '04-01T03:00'],
+    ['0 3 1-7 * +mon', '04-05T03:00', '05-03T03:00'],
     ['0 3 29 2 *', '02-29T03:00', '02-29T03:00'],
     [' @Daily', '03-27T00:00', '03-28T00:00'],
     ['@monthly', '04-01T00:00', '05-01T00:00'],
@@ -267,13 +267,16 @@ test.each([
   for (const pattern of patterns) expect(() => tickTimesOf(pattern, 'UTC', NOW)).toThrow(message);
 });
 
+test.each(['0 9 1-7 * 1', '0 9 */1 * MON', '0 0 9 1 * MON'])('%s is refused for its day and weekday', (pattern) => {
+  expect(() => tickTimesOf(pattern, 'UTC', NOW)).toThrow('restricts both the day and the weekday');
+});
+
 test.each([
-  [['0 9 1-7 * 1', '0 9 */1 * MON', '0 0 9 1 * MON'], 'restricts both'],
-  [['* * * * *', '* * 4 * * *', '* 9-17 * * *', '* 22,23 * * *', '* 9-17/2 * * *', '* */6,1 * * *'], undefined],
-  [['0 4 * * *', '*/1 4 * * *', '0-59 4 * * *', '0 * 4 * * *'], undefined],
-  [['@every 5 m', ' */5 * * * *', '@weekly', '0 9 * * 1', '0 9 1 * ?', '0 9 ? * MON#2', '0 9 1-7 * +MON'], undefined],
-])('the ambiguity of the patterns %j begins with %j', (patterns, text) => {
-  for (const pattern of patterns) expect(tickTimesOf(pattern, 'UTC', NOW).ambiguity?.slice(0, 14)).toBe(text);
+  ['* * * * *', '* * 4 * * *', '* 9-17 * * *', '* 22,23 * * *', '* 9-17/2 * * *', '* */6,1 * * *'],
+  ['0 4 * * *', '*/1 4 * * *', '0-59 4 * * *', '0 * 4 * * *'],
+  ['@every 5 m', ' */5 * * * *', '@weekly', '0 9 * * 1', '0 9 1 * ?', '0 9 ? * MON#2', '0 9 1-7 * +MON'],
+])('patterns such as %s are unambiguous', (...patterns) => {
+  for (const pattern of patterns) expect(() => tickTimesOf(pattern, 'UTC', NOW)).not.toThrow();
 });
 
 test.each(['03-27T12:00', '10-30T12:00'])(

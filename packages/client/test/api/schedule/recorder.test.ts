@@ -299,7 +299,7 @@ describe('the notes', () => {
     for (let key = 0; key < 30; key++)
       await soon(
         world,
-        client.once('job', { key: `${key}` }, () => {}),
+        client.once('job', { key: `${key}`, keep: '1d' }, () => {}),
       );
     await world.advance(3000);
     // The tick's start and end, and one note.
@@ -312,7 +312,7 @@ describe('the notes', () => {
     await world.settle();
     await soon(
       world,
-      client.once('job', { key: noteKey({ type: 'forgotten' }) }, () => {}),
+      client.once('job', { key: noteKey({ type: 'forgotten' }), keep: '1d' }, () => {}),
     );
     await jump(31 * DAY_MS);
     expect((await notes())[0]).toMatchObject({ type: 'forgotten' });

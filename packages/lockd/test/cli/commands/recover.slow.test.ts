@@ -38,7 +38,7 @@ beforeAll(async () => {
   endpoint = node.clientUrl;
   const client = await connect({ endpoints: [endpoint] });
   await client.acquire('held');
-  await client.once('nightly', { key: 'monday' }, () => undefined);
+  await client.once('nightly', { key: 'monday', keep: '1d' }, () => undefined);
   const { code, stderr } = await lockd('backup', at('backup'), '--endpoints', endpoint);
   if (code !== 0) throw new Error(stderr);
   await client.close();
@@ -230,7 +230,7 @@ describe('lockd backup and recover (built package)', () => {
       const { token } = await client.acquire('held', { wait: 0 });
       expect(token).toBeGreaterThan(largest);
       largest = token;
-      expect((await client.once('nightly', { key: 'monday' }, () => undefined)).ran).toBe(false);
+      expect((await client.once('nightly', { key: 'monday', keep: '1d' }, () => undefined)).ran).toBe(false);
       await client.close();
       await node.stop();
     }

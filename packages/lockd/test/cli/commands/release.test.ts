@@ -68,7 +68,7 @@ test('lockd release --force frees a lock that has no holder but is still reserve
   clients.push(client);
   await client.withLock('report', { minHold: '1h' }, () => {});
   expect(await release('report', new Settings({ endpoints: clientUrl, force: true }, {}))).toBe(0);
-  expect(await client.tryAcquire('report')).toMatchObject({ ok: true });
+  expect(await client.tryLock('report')).toBeDefined();
 });
 
 test('lockd release requires --force, and also --holder for a semaphore', async () => {
@@ -135,7 +135,7 @@ test('lockd release --holder revokes the permit of exactly one holder, and lockd
   expect(await force('')).toEqual([64, expect.stringContaining('expected SESSION')]);
   expect(await force(id)).toEqual([0, expect.stringContaining('free in 17.5 s')]);
   await until('the loss', () => !stuck.held);
-  expect([other.held, (await semaphore.tryAcquire()).ok]).toEqual([true, false]);
+  expect([other.held, (await semaphore.tryPermit()) !== undefined]).toEqual([true, false]);
   expect(await force(id)).toEqual([1, expect.stringContaining('holds no permit')]);
   expect((await lockd('why', 'api'))[1]).toMatch(/A permit is in the break after a forced release .*reason=hangs/);
 });
@@ -175,13 +175,13 @@ test.each([
 ])('lockd reset of a tick with the records %j prints what will run', async (records, text) => {
   const { client, lockd } = await setUp();
   const keyOf = (record: string): string => `2020-01-01T${record.slice(0, 5)}:00.000Z${record.slice(5)}`;
-  for (const record of records) await client.once('job', { key: keyOf(record) }, () => {});
+  for (const record of records) await client.once('job', { key: keyOf(record), keep: '1d' }, () => {});
   expect(await lockd('reset', 'job', '--key', keyOf('03:00'))).toEqual([0, expect.stringMatching(text)]);
 });
 
 test('lockd inspect does not call a running tick completed, and shows its records only as JSON', async () => {
   const { client, lockd } = await setUp();
-  await client.once('my job', { key: 'by-hand' }, () => {});
+  await client.once('my job', { key: 'by-hand', keep: '1d' }, () => {});
   let finish: (() => void) | undefined;
   const job = client.schedule(
     'my job',

@@ -15,7 +15,7 @@ let endpoint: string;
 
 const lockd = (...args: string[]) => runMain(...args, '--endpoints', endpoint);
 const record = (name: string, ...records: string[]) =>
-  Promise.all(records.map((key) => client.once(name, { key }, () => {})));
+  Promise.all(records.map((key) => client.once(name, { key, keep: '1d' }, () => {})));
 
 beforeAll(async () => {
   cluster = await TestNodes.start(1);

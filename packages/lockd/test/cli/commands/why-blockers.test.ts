@@ -1,4 +1,5 @@
 import type { LockClient, NameInfo } from '@lockd/client';
+import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import * as connection from '../../../src/cli/client/connection.ts';
 import { why } from '../../../src/cli/commands/why.ts';
@@ -182,7 +183,7 @@ test.each<[string, boolean, { holds?: Take; third?: Take; waits?: Take; options?
   ['a background wait', false, { waits: lock('a', { background: true }) }],
   ['a steal with notice', false, { waits: lock('a', { steal: '10s' }) }],
   ['a keyed wait', false, { waits: (client) => client.keyed.acquire('a', { lease: '1m', wait: '1m' }) }],
-  ['trackHolding: false', false, { options: { trackHolding: false } }],
+  ['no async context', false, { options: AS_IN_BROWSER }],
 ])(
   'lockd why tells a real deadlock from a wait cycle that can resolve by itself (the cycle involves %s; deadlock: %s)',
   async (_case, isDeadlock, { holds = lock('a'), third, waits = lock('a'), options }) => {

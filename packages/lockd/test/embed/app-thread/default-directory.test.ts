@@ -284,14 +284,14 @@ describe('the default directory of an instance whose host has changed', () => {
     const optionsAt = (host: string): EmbedOptions => ({ peers: host, host, port, secret, releaseTimeout: 200 });
     const before = await embed(optionsAt('127.0.0.1'));
     const { clusterId } = await before.cluster.init();
-    await before.once('job', { key: 'today' }, () => {});
+    await before.once('job', { key: 'today', keep: '1d' }, () => {});
     await before.close({ handover: 0 });
 
     const host = process.platform === 'linux' ? '127.0.0.2' : '::1';
     const moved = { ...optionsAt(host), peers: host === '::1' ? '[::1]' : host };
     const [worker, after] = await Promise.all([startWorker(moved), embed(moved)]);
     onTestFinished(() => after.close({ handover: 0 }));
-    expect(await after.once('job', { key: 'today' }, () => {})).toEqual({ ran: false });
+    expect(await after.once('job', { key: 'today', keep: '1d' }, () => {})).toEqual({ ran: false });
     expect(await worker.call('settled')).toBe('ready');
     expect(await worker.call('status')).toMatchObject({ clusterId });
   });

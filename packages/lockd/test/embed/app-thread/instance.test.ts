@@ -45,7 +45,7 @@ test.each([
   },
 );
 
-test('busy clients delay the handover until they close, and the last one to close starts it', async () => {
+test('a busy client of the last release delays the handover until the last client begins to close', async () => {
   const leave = vi.fn<() => void>();
   let mayLeave = () => true;
   const instance: Partial<Instance> = {
@@ -56,15 +56,12 @@ test('busy clients delay the handover until they close, and the last one to clos
     },
   };
   const settings = { dataDir: randomUUID(), node: {} } as InstanceSettings;
-  const open = () => referenceInstance(settings, async () => instance as Instance);
-  const [a, b, c] = [await open(), await open(), await open()];
-  a.delayLeaveWhile(() => true);
+  const instances: NonNullable<Parameters<typeof referenceInstance>[2]> = new Map();
+  const open = () => referenceInstance(settings, async () => instance as Instance, instances);
+  const [b, c] = [await open(), await open()];
   await b.leave(0);
-  expect(mayLeave()).toBe(false);
-  a.beginRelease(0);
-  await a.release();
   expect(mayLeave()).toBe(true);
-  c.delayLeaveWhile(() => true);
+  instances.get(settings.dataDir)?.busyChecks.add(() => true);
   b.beginRelease(0);
   b.beginRelease(0);
   expect([mayLeave(), leave.mock.calls]).toEqual([false, []]);

@@ -62,7 +62,7 @@ describe('an application with an embedded node (built package)', { timeout: 240_
     expect(await node.status()).toMatchObject({ leader: own.name, term });
     // The cluster agrees with the application: `brief` is free, and `patient` is still held.
     await client.withLock('brief', () => undefined);
-    expect(await client.tryAcquire('patient')).toMatchObject({ ok: false });
+    expect(await client.tryLock('patient')).toBeUndefined();
   });
 
   test.each([

@@ -39,7 +39,7 @@ describe.each(['own', 'caller'] as const)(
         const lock = await client.acquire('name');
         expect(lock.token).toBeGreaterThan(token);
         token = lock.token;
-        for (const other of clients) expect(await other.tryAcquire('name')).toMatchObject({ ok: false });
+        for (const other of clients) expect(await other.tryLock('name')).toBeUndefined();
         await lock.release();
       }
       const roles = async () => (await Promise.all(nodes.map((node) => node.status()))).map(({ role }) => role).sort();

@@ -75,13 +75,13 @@ test('HTTP clients and SDK clients share the same locks, wait queues and fencing
   expect(await http.acquire('a', 'other')).toMatchObject({ status: 409, body: { because: 'minHold' } });
   expect((await http.inspect('a')).body['reservations']).toMatchObject([{ why: 'minHold' }]);
 
-  await client.once('job', { key: 'today' }, () => {});
+  await client.once('job', { key: 'today', keep: '1d' }, () => {});
   await client.latch('job', { count: 2 }).countDown('first');
   expect((await http.inspect('job')).body).toMatchObject({ completions: [{ key: 'today' }], latch: { counted: 1 } });
 
   const odd = '\ufdd0 \ud800';
   await http.acquire(odd, 'k');
-  expect((await client.tryAcquire(odd)).ok).toBe(false);
+  expect(await client.tryLock(odd)).toBeUndefined();
   await client.acquire(odd, { steal: true });
   expect((await http.extend(odd, 'k')).status).toBe(410);
 });

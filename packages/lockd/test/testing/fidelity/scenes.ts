@@ -129,10 +129,9 @@ const WITH_CRASHES: Record<string, Scene> = {
     run: (instance) => instance.locks.withLock('pay', { wait: instance.willCrash ? '2m' : '2s' }, payment(instance)),
   },
   onCrash: { crashes: ['charge'], options: { ...LASTING, onCrash: 'release' }, run: withLock },
-  onDisconnect: { crashes: ['charge'], options: { ...LASTING, onDisconnect: 'release' }, run: withLock },
   once: {
     crashes: ['record'],
-    run: (instance) => instance.locks.once('pay', { key: 'order 7', ...WAIT }, payment(instance)),
+    run: (instance) => instance.locks.once('pay', { key: 'order 7', keep: '1d', ...WAIT }, payment(instance)),
   },
   'a permit': {
     crashes: ['charge'],
@@ -185,9 +184,9 @@ const PROGRAMS: Record<string, (mine: LockClient, theirs: LockClient) => Promise
     };
     return [
       await outcomeOf(mine.withLock('lease', { lease: '5s' }, aborted)),
-      await outcomeOf(mine.once('stolen', { key: 'k' }, stolen)),
-      await theirs.once('stolen', { key: 'k' }, () => 'again'),
-      await mine.once('stolen', { key: 'k' }, () => 'a third time'),
+      await outcomeOf(mine.once('stolen', { key: 'k', keep: '1d' }, stolen)),
+      await theirs.once('stolen', { key: 'k', keep: '1d' }, () => 'again'),
+      await mine.once('stolen', { key: 'k', keep: '1d' }, () => 'a third time'),
     ];
   },
   async 'a failed item'(mine) {
@@ -204,14 +203,14 @@ const PROGRAMS: Record<string, (mine: LockClient, theirs: LockClient) => Promise
     const waiter = outcomeOf(mine.acquire('a', WAIT));
     const started = latch();
     const job = outcomeOf(
-      mine.once('job', { key: 'k' }, (lock) => {
+      mine.once('job', { key: 'k', keep: '1d' }, (lock) => {
         started.open();
         return aborted(lock);
       }),
     );
     await started.opened;
     await mine.close({ drain: '1s' });
-    return [await waiter, await job, await theirs.once('job', { key: 'k' }, () => 'again')];
+    return [await waiter, await job, await theirs.once('job', { key: 'k', keep: '1d' }, () => 'again')];
   },
 };
 

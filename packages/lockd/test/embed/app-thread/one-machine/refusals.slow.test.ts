@@ -50,7 +50,7 @@ describe("status() of 'this-machine'", () => {
       await pendingBecause(() => client.cluster.status(), /the disk is full/);
       writeFileSync(file, '200');
       expect(await settled).toBe('ready');
-      expect(await client.tryAcquire('name')).toMatchObject({ ok: true });
+      expect(await client.tryLock('name')).toBeDefined();
     },
   );
 
@@ -80,7 +80,9 @@ describe("status() of 'this-machine'", () => {
     let ran = 0;
     let recorded = 0;
     const run = (): Promise<unknown> =>
-      client.once(`${jobs++}`.padEnd(500, 'x'), { key: 'k'.repeat(500) }, () => ran++).then(() => recorded++);
+      client
+        .once(`${jobs++}`.padEnd(500, 'x'), { key: 'k'.repeat(500), keep: '1d' }, () => ran++)
+        .then(() => recorded++);
     const fillRecords = async (): Promise<boolean> => {
       const results = await Promise.allSettled(Array.from({ length: 200 }, run));
       return results.every(({ status }) => status === 'rejected');

@@ -130,7 +130,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     const watch = first.watch('job');
     await watch.next();
     const changed = watch.next();
-    await first.once('job', { key: 'k' }, () => {});
+    await first.once('job', { key: 'k', keep: '1d' }, () => {});
     expect((await changed).value).toMatchObject({ name: 'job' });
     await Promise.all([first.close(), first.close()]);
     await expect(first.cluster.settled()).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
@@ -139,7 +139,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     // As in a hot reload, create a new client without waiting for the old one to close.
     void second.close();
     const third = await embed();
-    expect(await third.once('job', { key: 'k' }, () => {})).toEqual({ ran: false });
+    expect(await third.once('job', { key: 'k', keep: '1d' }, () => {})).toEqual({ ran: false });
     await third.close();
     await second.close();
     await expect(fetch(`http://127.0.0.1:${options.port}/livez`)).rejects.toThrow('fetch failed');
@@ -159,7 +159,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
   test("with peers: 'this-machine', leave() has no effect, validates its options, and may be called after close()", async () => {
     const client = await embed();
     await client.cluster.leave({ handover: '1h' });
-    expect(await client.tryAcquire('name')).toMatchObject({ ok: true });
+    expect(await client.tryLock('name')).toBeDefined();
     for (const invalid of ['5s', 5000, { handover: 'soon' }])
       await expect(client.cluster.leave(invalid as never)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
     await client.close();
@@ -176,7 +176,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     const client = await embed({ releaseTimeout: '10s' });
     await client.withLock('name', () => client.close());
     await client.close();
-    expect(await (await embed()).tryAcquire('name')).toMatchObject({ ok: true });
+    expect(await (await embed()).tryLock('name')).toBeDefined();
   });
 
   test('unref() still lets the process exit after it has taken the embedded node over from another process', async () => {
@@ -187,19 +187,6 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     await worker.call('cycle', 'name');
     worker.child.disconnect();
     expect(await until('the process to exit', () => worker.child.exitCode ?? undefined)).toBe(0);
-  });
-
-  test("with onDisconnect: 'release', close() keeps the embedded node running for a withLock() callback that ignores its abort signal", async () => {
-    const host = await embed({ onDisconnect: 'release', sessionTtl: '10m' });
-    const worker = await startWorker();
-    const endBody = await new Promise<() => void>((resolve) => {
-      host.withLock('name', () => new Promise<void>((end) => resolve(end))).catch(() => {});
-    });
-    await host.close();
-    expect(await worker.call('isFree', 'name')).toBe(false);
-    endBody();
-    await until('a takeover', async () => (await hostsAmong([worker])).length === 1);
-    expect(await worker.call('isFree', 'name')).toBe(true);
   });
 
   test('embed() rejects if its port is used by another program, or by an application with another data directory', async () => {
@@ -263,7 +250,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     for (const damage of [() => rmSync(file), () => {}, () => writeFileSync(file, 'other\n')]) {
       damage();
       const client = await embed();
-      await client.once('job', { key: 'a' }, job);
+      await client.once('job', { key: 'a', keep: '1d' }, job);
       expect(readFileSync(file, 'utf8')).toBe(content);
       // A process that is running takes over without the file.
       rmSync(file);

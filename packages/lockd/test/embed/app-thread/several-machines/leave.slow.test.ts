@@ -76,25 +76,11 @@ describe('leave()', { timeout: 240_000 }, () => {
     await sibling.withLock('other', () => {});
     expect(lock.held).toBe(true);
 
-    await first.close(LONG);
+    await first.close({ ...LONG, force: true });
     expect((await third.inspect('kept')).holders).toEqual([]);
     // A new client, as after a hot reload, makes the machine rejoin the cluster.
     await embed(0);
     await until('the return', async () => (await roles(third)).join() === 'learner 0,voter 2');
-  });
-
-  test("leave() delays handing over the voter role until a client with onDisconnect: 'release' holds no lock", async () => {
-    const first = await embed(0, { onDisconnect: 'release' });
-    await first.cluster.init({ force: true });
-    const second = await joined(1);
-    const lock = await first.acquire('name');
-    await first.cluster.leave({ handover: '4s' });
-    expect(await roles(second)).toEqual(['learner 1', 'voter 0']);
-    expect(lock.held).toBe(true);
-    await lock.release();
-    await until('the handover', async () => (await roles(second)).join() === 'voter 1');
-    await until('a new session', async () => (await first.cluster.status()).state === 'ready');
-    await first.withLock('name', () => {});
   });
 });
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { expect, test, vi } from 'vitest';
-import { idempotencyKeyOf } from '../../../src/api/each/idempotency-key.ts';
+import { expect, test } from 'vitest';
+import { idempotencyKeyOf } from '../../../src/api/jobs/idempotency-key.ts';
 
 /** Providers store these keys, so a change would charge customers twice. */
 const FIXED = [
@@ -8,10 +8,8 @@ const FIXED = [
   ['a/each/b/"ü\ud800', '2027-03-01T03:00:00.000Z', '583b9e4b-a21b-43c1-8cab-56ff0832a79a'],
 ] as const;
 
-test.each(FIXED)('the key of %j and %s never changes, also with Web Crypto', async (name, key, expected) => {
-  expect(await idempotencyKeyOf(name, key)).toBe(expected);
-  vi.spyOn(process, 'getBuiltinModule').mockReturnValue(undefined);
-  expect(await idempotencyKeyOf(name, key)).toBe(expected);
+test.each(FIXED)('the key of %j and %s never changes', (name, key, expected) => {
+  expect(idempotencyKeyOf(name, key)).toBe(expected);
 });
 
 test('the reference shows a true example of the key', () => {

@@ -1,6 +1,8 @@
-/** Tests the warnings for the items of hand-written loops that a shutdown or a crash repeats or drops. */
+/** Tests the warnings for the jobs that a shutdown or a crash repeats or drops. */
+
 import { AsyncResource } from 'node:async_hooks';
 import type { CloseOptions, HeldLock, LockClient, Tick } from '@lockd/client';
+import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import type { TestCluster, TestConnectOptions } from 'lockd/testing';
 import { expect, test } from 'vitest';
 import { DAILY, never, setUp, untilAborted } from './schedule-fixture.ts';
@@ -33,7 +35,7 @@ async function warningsOf(body: Body | undefined, { connect, close, beside }: Se
   const locks = await scene.connect({ onReleaseError: undefined, releaseTimeout: '2s', ...connect });
   const sleep: App['sleep'] = (ms) => cluster.sleep(ms);
   const job: App['job'] = (name, work = () => sleep(400), client = locks) =>
-    client.once(`${name}`, { key: 'k' }, work).catch(() => {});
+    client.once(`${name}`, { key: 'k', keep: '1d' }, work).catch(() => {});
   const app = { locks, other: scene.b, sleep, job };
   if (body !== undefined) scene.schedule(locks, DAILY, (tick) => body(tick, app));
   await cluster.advance('2s');
@@ -71,23 +73,31 @@ const workers =
   };
 const slow = workers(2, ({ job, sleep }, id) => job(id, () => sleep(1500)));
 const RUNNING =
-  /^1 RESULT_UNRECORDED close\(\) has aborted .* may run again: `once` "0" \(k\), `once` "1" \(k\)\. .*`tick.each`$/;
+  /^1 RESULT_UNRECORDED close\(\) has interrupted .* may run again: `once` "0" \(k\), `once` "1" \(k\)\. .*`drain`/;
 
 test.each<[string, Body, Settings?]>([
   ['outlast the drain', slow],
-  ['have no async context', slow, { connect: { trackHolding: false } }],
-  ['use a second client', workers(2, ({ job, sleep, other }, id) => job(id, () => sleep(1500), other))],
+  ['have no async context', slow, { connect: AS_IN_BROWSER }],
   ['follow the signal', workers(2, ({ job }, id, tick) => job(id, () => untilAborted(tick)))],
 ])('items that %s are named once, at the abort', async (_, body, settings) => {
   expect(await warningsOf(body, settings)).toEqual(like(RUNNING));
 });
 
-test('the first item that a blind loop starts after the abort is named at once', async () => {
-  const body: Body = async (_, { job, sleep }) => {
-    await sleep(1550);
-    for (const id of range(2)) await job(id);
-  };
-  expect(await warningsOf(body)).toEqual(like(/^1.5 RESULT_UNRECORDED close\(\) has aborted .*: `once` "0" \(k\)\./));
+test('items on a second client are named when they return', async () => {
+  const body = workers(2, ({ job, sleep, other }, id) => job(id, () => sleep(1500), other));
+  expect(await warningsOf(body)).toEqual(like(/^1.4 .*"0" \(k\) has returned after/, /^1.4 .*"1" \(k\) has returned/));
+});
+
+test('a webhook is named if it is refused, or fails, without any tick', async () => {
+  const beside = ({ job, sleep }: App) =>
+    job('a', () =>
+      sleep(300)
+        .then(() => outside(() => job('b')))
+        .then(fail),
+    );
+  expect(await warningsOf(undefined, { beside })).toEqual(
+    like(/^0.2 JOBS_REFUSED .*`once` "b"/, /^0.2 RESULT_UNRECORDED `once` "a" \(k\) has failed during close/),
+  );
 });
 
 test('an item that fails during close() is named with its error', async () => {
@@ -95,12 +105,6 @@ test('an item that fails during close() is named with its error', async () => {
     like(
       /^0.2 RESULT_UNRECORDED `once` "a" \(k\) has failed during close\(\).*: the pool has ended\. If .* after lockd$/,
     ),
-  );
-});
-
-test('an item that was named at the abort still shows its own error', async () => {
-  expect(await warningsOf((_, { job, sleep }) => job('a', () => sleep(1500).then(fail)))).toEqual(
-    like(/^1 .*has aborted/, /^1.4 .*the pool has ended/),
   );
 });
 
@@ -116,7 +120,7 @@ test.each<[string, Body, RegExp]>([
   [
     'wait for the overtime',
     workers(2, ({ job, sleep }, id) => job(id, () => sleep(600 + 10 * id))),
-    /^1.2 JOBS_REFUSED close\(\) did not start .*: `once` "4" \(k\)\. .*`tick.each`$/,
+    /^1.2 JOBS_REFUSED close\(\) did not start `once` "4" \(k\), .*`tick.each`$/,
   ],
   [
     'have lost their async context',
@@ -125,7 +129,8 @@ test.each<[string, Body, RegExp]>([
   ],
   [
     'are cancelled by the signal of the tick',
-    ({ signal }, { locks, other }) => other.acquire('a').then(() => locks.once('a', { key: 'k', signal }, () => {})),
+    ({ signal }, { locks, other }) =>
+      other.acquire('a').then(() => locks.once('a', { key: 'k', keep: '1d', signal }, () => {})),
     /^1 JOBS_REFUSED .*`once` "a"/,
   ],
 ])('items that are not started because they %s are named', async (_, body, warning) => {
@@ -149,7 +154,7 @@ test.each<[string, Body, RegExp[]]>([
         for (const id of range(100)) await outside(() => job(100 * hundred + id));
       }
     },
-    [/JOBS_REFUSED .* and 90 others/, /JOBS_REFUSED .* and 890 others/],
+    [/"0"/, /"1"/, /"2"/, /997 times/],
   ],
 ])('a thousand items that %s give a few lines', { tags: 'thorough' }, async (_, body, expected) => {
   expect(await warningsOf(body)).toEqual(like(...expected));
@@ -165,30 +170,13 @@ test.each<[string, Body | undefined, Settings?]>([
   [
     'an item that times out',
     (_, { locks, other }) =>
-      other.acquire('a').then(() => locks.once('a', { key: 'k', wait: 500 }, never).catch(() => {})),
-  ],
-  [
-    'a webhook that fails or is refused without a tick',
-    undefined,
-    {
-      beside: ({ job, sleep }) =>
-        job('a', () =>
-          sleep(300)
-            .then(() => outside(() => job('b')))
-            .then(fail),
-        ),
-    },
+      other.acquire('a').then(() => locks.once('a', { key: 'k', keep: '1d', wait: 500 }, never).catch(() => {})),
   ],
   ['a slow webhook beside `each`', eachOfSlowItems, { beside: ({ job, sleep }) => job('a', () => sleep(1500)) }],
   [
     'a slow webhook after a tick has ended',
     (_, { sleep }) => sleep(500),
     { beside: ({ job, sleep }) => job('a', () => sleep(1500)) },
-  ],
-  [
-    "a request's job that fails beside a tick",
-    (_, { sleep }) => sleep(500),
-    { beside: ({ locks, job, sleep }) => locks.withLock('order', () => job('a', () => sleep(300).then(fail))) },
   ],
 ])('%s causes no warning', async (_, body, settings) => {
   expect(await warningsOf(body, settings)).toEqual([]);
