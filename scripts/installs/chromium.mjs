@@ -16,7 +16,8 @@ export async function inChromium(project, endpoints) {
       const report = (text) => fetch('/report', { method: 'POST', body: text });
       try {
         const client = await connect({ endpoints: ${JSON.stringify(endpoints)}, credentials: 'secret' });
-        const limiter = client.limiter('page-api', { concurrency: 1, rate: 1, per: '1s' });
+        const limiter = client.limiter('page-api', { concurrency: 1, rates: { tokens: { rate: 1e6, per: '1s', defaultCost: 1e6 } } });
+        await limiter.pause('200ms');
         const hold = await limiter.run(() => client.keyed.acquire('page', { lease: '1m' }));
         const token = await limiter.run(() => client.keyed.withLock(hold, (lock) => lock.token));
         await client.withLock('page', (lock) => report(lock.token > token ? 'token ' + lock.token : 'an older token'));

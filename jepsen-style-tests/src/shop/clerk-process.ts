@@ -5,9 +5,19 @@ import { withUnits } from '../periods.ts';
 import { Random } from '../random.ts';
 import { editOnLoad } from '../sim/planted/edit.ts';
 import { SHOP_BUGS } from './bugs.ts';
-import { type ClerkSettings, LIMITS, type Order, type ProviderCall, type Receipt } from './messages.ts';
+import {
+  type ClerkSettings,
+  LIMITS,
+  type Order,
+  type PauseReport,
+  type ProviderCall,
+  type Receipt,
+  TOKENS,
+} from './messages.ts';
 
 const BATCH_WORKERS = 6;
+/** Calls are small and large in turns of this length, so that each of the two rates is reached. */
+const PHASE_NS = 4e9;
 const DECLINED = new Error('the card was declined');
 
 const bug = SHOP_BUGS.find(({ name }) => name === process.argv[3]);
@@ -17,14 +27,27 @@ const { connect, LockdError } = await import('@lockd/client');
 const { endpoints, provider, seed } = JSON.parse(process.argv[2] as string) as ClerkSettings;
 const random = Random.split(seed, 'clerk');
 const locks = await connect({ endpoints, sessionTtl: '4s', onReleaseError() {} });
-const payments = locks.limiter('payments', withUnits(LIMITS));
+const payments = locks.limiter('payments', { ...withUnits(LIMITS), rates: { tokens: withUnits(TOKENS) } });
 let isClosing = false;
 
 function callProvider(group: string, charge?: ProviderCall['charge']): Promise<void> {
-  return payments.run({ group }, async ({ signal }) => {
-    const call: ProviderCall = { startedNs: monotonicNs(), takesMs: random.pick([1, 10, 30, 200]), charge };
-    await (await fetch(provider, { method: 'POST', body: JSON.stringify(call), signal })).text();
+  const estimate = random.between(1, Math.floor(monotonicNs() / PHASE_NS) % 2 === 0 ? 500 : 12_000);
+  const tokens = random.pick([estimate, Math.floor(estimate / 2)]);
+  return payments.run({ group, cost: { tokens: estimate } }, async ({ signal, setCost }) => {
+    const call: ProviderCall = { startedNs: monotonicNs(), takesMs: random.pick([1, 10, 30, 200]), tokens, charge };
+    const response = await post(group, call, signal);
+    setCost({ tokens });
+    if (response.status !== 429) return;
+    const askedNs = monotonicNs();
+    await payments.pause(`${Number(response.headers.get('retry-after'))}s`);
+    await post('paused', { askedNs, storedNs: monotonicNs() }, null);
   });
+}
+
+async function post(path: string, body: ProviderCall | PauseReport, signal: AbortSignal | null): Promise<Response> {
+  const response = await fetch(`${provider}${path}`, { method: 'POST', body: JSON.stringify(body), signal });
+  await response.text();
+  return response;
 }
 
 async function checkOut({ cart, hold, fate }: Order): Promise<void> {

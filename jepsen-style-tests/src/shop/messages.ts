@@ -3,6 +3,7 @@ import type { KeyedHold } from '@lockd/client';
 
 /** The provider's quota. */
 export const LIMITS = { concurrency: 4, rate: 16, per: 1000, maxHold: '2s' } as const;
+export const TOKENS = { rate: 60_000, per: 2000 } as const;
 
 export interface ClerkSettings {
   readonly endpoints: readonly string[];
@@ -31,5 +32,12 @@ export interface ProviderCall {
   /** When the limiter started the function, on the machine's monotonic clock. */
   readonly startedNs: number;
   readonly takesMs: number;
+  readonly tokens: number;
   readonly charge?: { readonly cart: number; readonly idempotencyKey: string } | undefined;
+}
+
+/** From a clerk to the provider, once it has obeyed a 429. The times are on the machine's monotonic clock. */
+export interface PauseReport {
+  readonly askedNs: number;
+  readonly storedNs: number;
 }

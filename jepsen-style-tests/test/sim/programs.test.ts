@@ -1,9 +1,10 @@
-import type { Each, Tick } from '@lockd/client';
+import type { Each, Limiter, Tick } from '@lockd/client';
 import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import { HANG_MS, sampleSize } from '@lockd/testkit';
 import { LockTable, TableState, TestCluster } from 'lockd/service';
 import { describe, expect, test, vi } from 'vitest';
 import { checkSeed } from '../../src/sim/service/mixed/check-seed.ts';
+import { LIMITED_ARGS } from '../../src/sim/service/mixed/limited-calls.ts';
 import { LossCheck } from '../../src/sim/service/mixed/loss-check.ts';
 import type { Program, ProgramClient, Step, Task } from '../../src/sim/service/mixed/program.ts';
 import { runProgram } from '../../src/sim/service/mixed/run-program.ts';
@@ -351,5 +352,41 @@ describe('a client reports only the locks that it has lost', () => {
     await expect(runProgram({ clients, tasks, faults })).rejects.toMatchObject({
       promise: 'only lost locks are reported',
     });
+  });
+});
+
+describe('a limiter', () => {
+  const limited = { call: 'limited', limiter: LIMITED_ARGS.limiter[4], workMs: 0, used: 1, event: 'nothing' };
+  const costly = program(0, [0, { ...limited, calls: 4, options: { cost: { tokens: 50_000 } } }]);
+  const paused = program(0, [0, { ...limited, calls: 1, event: 'pause' }], [500, { ...limited, calls: 1 }]);
+
+  test('with costs or a pause passes', async () => {
+    for (const each of [costly, paused]) await expect(runProgram(each)).resolves.toBeUndefined();
+  });
+
+  test.each<[string, Program, (limiter: Limiter) => unknown]>([
+    [
+      'ignores `cost`',
+      costly,
+      (limiter) => {
+        const run = limiter.run.bind(limiter);
+        Object.assign(limiter, { run: (options: object, body: never) => run({ ...options, cost: {} }, body) });
+      },
+    ],
+    ['ignores `pause`', paused, (limiter) => vi.spyOn(limiter, 'pause').mockResolvedValue()],
+  ])('that %s violates "limits of limiters"', async (_, faulty, plant) => {
+    // oxlint-disable-next-line typescript/unbound-method -- it is applied to the cluster below
+    const { connect } = TestCluster.prototype;
+    vi.spyOn(TestCluster.prototype, 'connect').mockImplementation(async function (this: TestCluster, options) {
+      const client = await connect.call(this, options);
+      const create = client.limiter.bind(client);
+      vi.spyOn(client, 'limiter').mockImplementation((...args) => {
+        const limiter = create(...args);
+        plant(limiter);
+        return limiter;
+      });
+      return client;
+    });
+    await expect(runProgram(faulty)).rejects.toMatchObject({ promise: 'limits of limiters' });
   });
 });

@@ -4,18 +4,13 @@
  */
 
 import { metadataWords, printable } from '@lockd/client/portable';
-import {
-  type BlockedBy,
-  type HolderInfo,
-  type NameInfo,
-  type ReservationInfo,
-  rateNameOf,
-} from '@lockd/client/protocol';
+import { type BlockedBy, type HolderInfo, type NameInfo, type ReservationInfo } from '@lockd/client/protocol';
 import { HOLD_METADATA, isScheduleRecord, noteOf } from '@lockd/client/schedule-format';
 import { counted } from '../support/counted.ts';
 import { durationText, elapsedText } from '../support/duration-text.ts';
 import { shellWord } from '../support/shell-word.ts';
-import { limiterOf } from './limiter-text.ts';
+import { type LimiterState, type LockReader, limiterPartOf, readLimiter } from './limiter-state.ts';
+import { explainLimiter } from './limiter-text.ts';
 import { ownerText } from './owner-text.ts';
 
 /** Maximum number of locks to follow in a chain of waiting holders. */
@@ -74,16 +69,16 @@ export interface Chain {
    * keeps a holder from releasing its lock.
    */
   readonly isDeadlock: boolean;
-  /** The state of the semaphore with the recent starts, if the inspected lock is a limiter with a rate. */
-  readonly rate: NameInfo | undefined;
+  /** Set if the inspected lock is a part of a limiter. */
+  readonly limiter: LimiterState | undefined;
 }
 
 /** Follows the wait-for graph from a lock: to the lock that its holder waits for, and so on. */
-export async function chainFrom(name: string, inspect: (name: string) => Promise<NameInfo>): Promise<Chain> {
+export async function chainFrom(name: string, reader: LockReader): Promise<Chain> {
   const names: NameInfo[] = [];
   let next: string | undefined = name;
   while (next !== undefined && names.length < LINKS_MAX && !isCycle(names)) {
-    const info: NameInfo = await inspect(next);
+    const info: NameInfo = await reader.inspect(next);
     names.push(info);
     next = linkOf(info)?.name;
   }
@@ -92,10 +87,8 @@ export async function chainFrom(name: string, inspect: (name: string) => Promise
   // Locks that were read at different log indexes may show a cycle that never existed. Read them again: if no wait has
   // changed, all of them existed at the same time.
   if (cycle.some(({ index }) => index !== cycle[0]?.index))
-    for (const info of cycle) isDeadlock &&= isSameLink(linkOf(info), linkOf(await inspect(info.name)));
-  // A credential may see the limiter, but not its rate.
-  const hasRate = names[0] !== undefined && limiterOf(names[0])?.rate !== undefined;
-  return { names, isDeadlock, rate: hasRate ? await inspect(rateNameOf(name)).catch(() => undefined) : undefined };
+    for (const info of cycle) isDeadlock &&= isSameLink(linkOf(info), linkOf(await reader.inspect(info.name)));
+  return { names, isDeadlock, limiter: await readLimiter(names[0] as NameInfo, reader) };
 }
 
 /**
@@ -164,6 +157,14 @@ function excludes(info: NameInfo, { mode, permits = 1 }: BlockedBy): boolean {
   return mode === 'permit' && isAlone && (holder.permits ?? 1) + permits > (info.limit ?? Number.POSITIVE_INFINITY);
 }
 
+/** Like `explain`, with the limits of a limiter. Those are all that matters of its inner locks, and between its calls. */
+export function explainChain({ names, isDeadlock, limiter }: Chain, nowMs: number): string[] {
+  const [first] = names;
+  if (limiter === undefined || first === undefined) return explain(names, nowMs, isDeadlock);
+  const hasCalls = limiter.part.role === 'calls' && first.holderCount > 0;
+  return [...explainLimiter(first.name, limiter), ...(hasCalls ? explain(names, nowMs, isDeadlock) : [])];
+}
+
 /**
  * Describes who holds each lock of the chain, and what its holders and its next waiter are waiting for. `isDeadlock`
  * comes from `chainFrom`.
@@ -173,10 +174,11 @@ export function explain(names: readonly NameInfo[], nowMs: number, isDeadlock = 
   const sentences = names.flatMap((info) => [
     stateOf(info, since),
     ...limitOf(info),
-    ...queueOf(info, since),
+    // The queue of a limiter has only a few of its waiting calls.
+    ...(limiterPartOf(info) === undefined ? queueOf(info, since) : []),
     ...pollsOf(info),
     // Every instance of a limiter has further requests in its queues.
-    ...(limiterOf(info) === undefined || linkOf(info) !== undefined ? holderWaitsOf(info) : []),
+    ...(limiterPartOf(info) === undefined || linkOf(info) !== undefined ? holderWaitsOf(info) : []),
   ]);
   if (names[0] !== undefined) sentences.push(...jobsOf(names[0]), ...latchWaitersOf(names[0], since));
   const advice = 'these locks in a consistent order, or with acquireAll.';
@@ -197,7 +199,7 @@ function limitOf(info: NameInfo): string[] {
   const { limit, semaphore, holders, waiters } = info;
   if (semaphore?.limitFrom === undefined || limit === null) return [];
   const { limitFrom, largestLimit, session, handle } = semaphore;
-  if (largestLimit <= limit && limiterOf(info) !== undefined) return [];
+  if (largestLimit <= limit && limiterPartOf(info) !== undefined) return [];
   const owner = [...holders, ...waiters].find((each) => each.session === session && each.handle === handle);
   const source = {
     holder: `the holder ${owner === undefined ? `with session ${session}` : ownerText(owner)}`,
@@ -259,7 +261,7 @@ function needOf(
   }
   if (holder !== undefined && holder.mode !== 'exclusive' && mode !== holder.mode)
     return `needs ${mode === 'permit' ? 'a permit' : `the lock in ${mode} mode`}, so all holders must release first`;
-  return isStandby === true && limiterOf(info) === undefined ? `waits ${STANDBY}` : undefined;
+  return isStandby === true ? `waits ${STANDBY}` : undefined;
 }
 
 function holderWaitsOf(info: NameInfo): string[] {
@@ -328,7 +330,7 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
     const held = since(holder.since);
     const permits = holder.permits === undefined ? '' : ` with ${holder.permits} permits`;
     const others = info.holderCount > 1 ? `, and by ${info.holderCount - 1} more` : '';
-    const isSemaphore = info.limit !== null && limiterOf(info) === undefined;
+    const isSemaphore = info.limit !== null && limiterPartOf(info) === undefined;
     const limit = isSemaphore ? ` It is a semaphore with ${counted(info.limit, 'permit')}.` : '';
     const revoked = forced === undefined ? '' : ` A permit is in ${forced}.`;
     const gone =

@@ -271,6 +271,10 @@ test('a limiter and a checkout need only the right to use their names', async ()
   expect(await locks.keyed.withLock(hold, () => Promise.all([pay('payments', '1s'), pay('payments-2', '1h')]))).toEqual(
     ['1s', '1h'],
   );
+  const model = locks.limiter('payments-3', { rates: { tokens: { rate: 1e6, per: '1m' } } });
+  await model.pause(50);
+  await model.setLimits({ rates: { tokens: { rate: 2e6, per: '1m' } } });
+  expect(await model.run({ cost: { tokens: 5 } }, ({ setCost }) => (setCost({ tokens: 9 }), 'ran'))).toBe('ran');
   await expect(pay('mail', '1s')).rejects.toMatchObject({
     code: 'LOCKD_UNAUTHORIZED',
     message: expect.stringMatching(/use.*app:mail/),

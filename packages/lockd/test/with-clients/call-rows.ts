@@ -69,6 +69,7 @@ const ON_SCHEDULE = {
   prepare: (client: LockClient, name: string) =>
     client.once(name, { key: '2027-03-01T00:00:00.000Z skipped', keep: '1d' }, body),
 } as const;
+const ON_LIMITER = { ...OPERATION, hasTimeout: false, hasSignal: false } as const;
 const REDIS = { ...READ, hasTimeout: false, hasSignal: false, draining: 'ok' } as const;
 
 /** The calls that a client offers to the Redis adapter. No entry point exports their type. */
@@ -217,9 +218,16 @@ export const ROWS: Readonly<Record<string, Row>> = {
 
   'limiter.run': {
     ...ENDLESS,
-    defaults: { wait: Number.POSITIVE_INFINITY, group: '' },
+    defaults: { wait: Number.POSITIVE_INFINITY, group: '', background: false, cost: {} },
     call: ({ client, name }, options) =>
       client.limiter(name, { concurrency: 2, rate: 9, per: '1s' }).run(options, body),
+  },
+
+  'limiter.pause': { ...ON_LIMITER, call: ({ client, name }) => client.limiter(name, { concurrency: 1 }).pause('1s') },
+  'limiter.setLimits': {
+    ...ON_LIMITER,
+    awaitsRelease: true,
+    call: ({ client, name }) => client.limiter(name, { concurrency: 1 }).setLimits({ concurrency: 2 }),
   },
 
   'locks.request': {

@@ -1,6 +1,8 @@
 import type { NameInfo } from '@lockd/client';
 import { printable } from '@lockd/client/portable';
 import { HOLD_METADATA, noteOf, tickRecordType } from '@lockd/client/schedule-format';
+import { limiterPartOf } from '../../explain/limiter-state.ts';
+import { limiterPartText } from '../../explain/limiter-text.ts';
 import { hasScheduleRecords, isBreak, keyList, operandOf, RECOVERED, reservedText } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
@@ -51,7 +53,15 @@ export async function list(prefix: string | undefined, settings: Settings): Prom
 }
 
 /** Summarizes whether a lock is free, reserved or held. */
-function stateOf({ holders: [holder], holderCount, waiterCount, reservations: [reservation] = [] }: NameInfo): string {
+function stateOf(info: NameInfo): string {
+  const {
+    holders: [holder],
+    holderCount,
+    waiterCount,
+    reservations: [reservation] = [],
+  } = info;
+  const part = limiterPartOf(info);
+  if (part !== undefined) return `${limiterPartText(part)}; for its state, use lockd why ${operandOf(part.limiter)}`;
   const waiting = `${waiterCount} waiting`;
   if (holder === undefined) return `${reservation === undefined ? 'free' : reservedText(reservation)}, ${waiting}`;
   const owner = ownerText(holder, `fencing token ${holder.token}`);
@@ -62,6 +72,7 @@ function describe(info: NameInfo): readonly string[] {
   const lines = [
     `${printable(info.name, 'name')}: ${info.kind}${info.limit === null ? '' : ` with ${counted(info.limit, 'permit')}`}`,
   ];
+  if (limiterPartOf(info) !== undefined) lines.push(`  ${stateOf(info)}`);
   if (info.holders.length === 0) lines.push('  nobody holds it');
   for (const holder of info.holders) {
     const how = holder.permits === undefined ? holder.mode : `${holder.permits} permits`;

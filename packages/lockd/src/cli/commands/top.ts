@@ -7,6 +7,7 @@ import {
   type TopReport,
   type TopRow,
 } from '@lockd/client/protocol';
+import { limiterPartOfRow } from '../../explain/limiter-state.ts';
 import { ownerText, ownerWords } from '../../explain/owner-text.ts';
 import { pause, realClock } from '../../support/clock.ts';
 import { durationText, elapsedText, preciseDurationText } from '../../support/duration-text.ts';
@@ -57,7 +58,8 @@ function describeFailure(error: unknown): readonly string[] {
   return [`${error.message}; retrying`];
 }
 
-function describe({ windowMs, isStale, names, prefixes, standbys = [] }: TopReport): readonly string[] {
+function describe({ windowMs, isStale, names, prefixes, ...report }: TopReport): readonly string[] {
+  const standbys = (report.standbys ?? []).filter((row) => limiterPartOfRow(row) === undefined);
   const warning = isStale ? ' The node has no leader or is catching up, so recent activity may be missing.' : '';
   if (names.length + prefixes.length + standbys.length === 0)
     return [`No activity in the last ${durationText(windowMs)}.${warning}`];
@@ -65,6 +67,7 @@ function describe({ windowMs, isStale, names, prefixes, standbys = [] }: TopRepo
   const cellsOf = (row: TopRow): readonly string[] => [
     printable(row.name, 'name'),
     ...(['waitMs', 'waiting', 'grants', 'busy'] as const).map((figure) => {
+      if (figure === 'waiting' && limiterPartOfRow(row) !== undefined) return '-';
       const text = figure === 'waitMs' ? preciseDurationText(row.waitMs) : row[figure];
       return `${row.estimates?.includes(figure) === true ? '~' : ''}${text}`;
     }),

@@ -3,8 +3,8 @@ import { canonicalName, type HolderInfo, type NameInfo, type PastHold } from '@l
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { endingText } from '../../explain/hold-text.ts';
-import { explainLimiter } from '../../explain/limiter-text.ts';
-import { chainFrom, explain } from '../../explain/lock-text.ts';
+import type { LockReader } from '../../explain/limiter-state.ts';
+import { chainFrom, explainChain } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
 import { explainSchedule } from '../../explain/schedule-text.ts';
@@ -58,6 +58,11 @@ const WAITERS: readonly Column<Waiter>[] = [
   { title: 'Waited', kind: 'number', cell: ({ since }) => ageText(since) || undefined },
 ];
 
+const READER: LockReader = {
+  inspect: (name) => connection.request<NameInfo>((id) => ['inspect', id, canonicalName(name)]),
+  list: (prefix, limit) => connection.request<NameInfo[]>((id) => ['list', id, canonicalName(prefix), limit, null]),
+};
+
 interface LockViewProps {
   readonly name: string;
   readonly onLoaded: (isSchedule: boolean) => void;
@@ -66,13 +71,11 @@ interface LockViewProps {
 /** One lock or schedule: what `lockd why` prints, its holders, its queue and its history. */
 export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
   const polled = useViewData(name, async () => {
-    const found = await chainFrom(name, (next) =>
-      connection.request<NameInfo>((id) => ['inspect', id, canonicalName(next)]),
-    );
+    const found = await chainFrom(name, READER);
     const [first] = found.names;
     return { ...found, listed: first?.completions && (await loadRow(first.name)) };
   });
-  const { names: chain = [], isDeadlock = false, rate, listed } = polled.data ?? {};
+  const { names: chain = [], isDeadlock = false, limiter, listed } = polled.data ?? {};
   const [info, ...blockers] = chain;
   const nowMs = clusterNowMs();
   const schedule = info && scheduleOf(info, nowMs);
@@ -83,6 +86,7 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
       ? []
       : explainSchedule(name, { ...schedule, lastSuccess }, nowMs, clockText, row !== undefined);
   const isSchedule = schedule !== undefined;
+  const isInner = limiter !== undefined && limiter.part.role !== 'calls';
   useEffect(() => onLoaded(isSchedule), [isSchedule]);
   // The lock of a schedule is free between its runs, whether they succeed or fail.
   const showsLock = info !== undefined && !(isSchedule && stateOf(info) === 'free');
@@ -90,8 +94,7 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
   const loss = showsLock && stateOf(info) !== 'held' ? latestLoss : undefined;
   const sentences = [
     ...runs,
-    ...explainLimiter(info, rate),
-    ...(showsLock ? explain(chain, nowMs, isDeadlock) : []),
+    ...(showsLock ? explainChain({ names: chain, isDeadlock, limiter }, nowMs) : []),
     ...(loss
       ? [`Its latest recorded hold, by ${ownerText(loss)}, ended at ${clockText(loss.until)} (${endingText(loss)}).`]
       : []),
@@ -104,9 +107,9 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
             <h1>
               <Name name={name} />
             </h1>
-            {showsLock && <Badge tone={STATE_TONES[stateOf(info)]}>{stateOf(info)}</Badge>}
+            {showsLock && limiter === undefined && <Badge tone={STATE_TONES[stateOf(info)]}>{stateOf(info)}</Badge>}
             {loss && <EndBadge hold={loss} />}
-            {info && <KindBadge info={info} />}
+            {info && <KindBadge info={info} part={limiter?.part} />}
             {schedule && <ScheduleBadge schedule={schedule} />}
             {isDeadlock && <Badge tone="bad">deadlock</Badge>}
           </div>
@@ -120,6 +123,11 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
             ))}
           </ul>
         )}
+        {isInner && (
+          <footer class="row">
+            Limiter: <LockLink name={limiter.name} />
+          </footer>
+        )}
         {blockers.length > 0 && (
           <footer class="row">
             Also involved:
@@ -131,8 +139,10 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
       </section>
       {row && <ScheduleSummary row={row} />}
       {schedule && <Ticks schedule={schedule} marks={row?.ticks ?? []} />}
-      {info && <Requests title="Holders" rows={info.holders} total={info.holderCount} columns={HOLDERS} />}
-      {info && <Requests title="Queue" rows={info.waiters} total={info.waiterCount} columns={WAITERS} />}
+      {info && !isInner && <Requests title="Holders" rows={info.holders} total={info.holderCount} columns={HOLDERS} />}
+      {info && limiter === undefined && (
+        <Requests title="Queue" rows={info.waiters} total={info.waiterCount} columns={WAITERS} />
+      )}
       <History name={name} onLatestLoss={setLatestLoss} />
     </>
   );

@@ -11,6 +11,8 @@ import type {
 } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { limiterPartOfRow } from '../../explain/limiter-state.ts';
+import { limiterPartText } from '../../explain/limiter-text.ts';
 import { ownerParts } from '../../explain/owner-text.ts';
 import { durationText, latencyText, preciseDurationText } from '../../support/duration-text.ts';
 import { type DashboardStatus, type NodeSummary } from '../dashboard-status.ts';
@@ -204,10 +206,7 @@ function Contention(): JSX.Element {
       title: 'Lock',
       cell: (row) => (
         <>
-          <div class="row">
-            <LockLink name={row.name} />
-            {row.untimed !== undefined && <small>{countText(row.untimed)} waiting without a timeout</small>}
-          </div>
+          <RowName row={row} />
           {meter(row, data?.names ?? [])}
         </>
       ),
@@ -297,7 +296,21 @@ function lockRowsOf({ names, standbys = [] }: TopReport, order: TopOrder): LockR
   return [...rows.values()];
 }
 
+function RowName({ row }: { readonly row: LockRow }): JSX.Element {
+  const part = limiterPartOfRow(row);
+  const untimed = row.untimed === undefined ? undefined : `${countText(row.untimed)} waiting without a timeout`;
+  const note = part === undefined ? untimed : limiterPartText(part);
+  return (
+    <div class="row">
+      <LockLink name={row.name} />
+      {note !== undefined && <small>{note}</small>}
+    </div>
+  );
+}
+
 function figureText(row: LockRow, figure: TopFigure): string {
+  // The waiting calls of a limiter stay in their processes.
+  if (figure === 'waiting' && limiterPartOfRow(row) !== undefined) return '–';
   const isUnknown = figure === 'waitMs' ? row.untimed !== undefined && row.waitMs === 0 : row.hasOnlyQueue === true;
   if (isUnknown && figure !== 'waiting') return '–';
   const text = figure === 'waitMs' ? preciseDurationText(row.waitMs) : countText(row[figure]);

@@ -215,7 +215,7 @@ test.each([
       ] as const;
       return { name, kind: 'lock', limit: null, holders, waiters: [], holderCount: 1, waiterCount: 1, index };
     };
-    expect((await chainFrom('a', inspect)).isDeadlock).toBe(isDeadlock);
+    expect((await chainFrom('a', { inspect, list: async () => [] })).isDeadlock).toBe(isDeadlock);
   },
 );
 
@@ -232,4 +232,40 @@ test.each([
   expect(text).toContain(sentences);
   expect(text).toContain('group=acme');
   expect(text).not.toMatch(/lockd\.|election|100000/);
+});
+
+test('lockd why steadily names the rate that a backlog waits for, and counts no waiters', async () => {
+  const { cluster, one, whyOf } = await setUp();
+  const limiter = one.limiter('api', { concurrency: 5, rate: 10, per: '1s', maxHold: '3s' });
+  for (let count = 0; count < 100; count++) limiter.run(() => cluster.sleep(100)).catch(() => {});
+  await cluster.advance(200);
+  for (let reading = 0; reading < 20; reading++) {
+    await cluster.advance(137);
+    const text = await whyOf('api');
+    expect(text).toContain('Its callers wait for the rate');
+    expect(text).not.toMatch(/requests? (is|are) waiting|backlog=/);
+  }
+});
+
+test.each([
+  ['api', /^api is a limiter.*\nIts callers wait for the rate and rate tokens,/],
+  ['api/rate', /^api\/rate has the recent starts of the limiter api.\napi is a limiter/],
+  ['api/rate/tokens', /^api\/rate\/tokens has the recent starts for tokens of the limiter api/],
+  ['api/lockd:pause', /^api\/lockd:pause has the pauses of the limiter api/],
+])('lockd why %s explains a limiter between its calls', async (name, text) => {
+  const { cluster, one, whyOf } = await setUp();
+  const limiter = one.limiter('api', { rate: 1, per: '1h', rates: { tokens: { rate: 2e6, per: '1d' } } });
+  await limiter.run({ cost: { tokens: 2e6 } }, () => {});
+  await cluster.advance('3s');
+  expect(await whyOf(name)).toMatch(text);
+  await limiter.pause('10m');
+  const paused = await whyOf(name);
+  expect(paused).toContain('An instance has paused it, for up to 10 min');
+  expect(paused).not.toMatch(/--force|is free/);
+});
+
+test('lockd why does not take a lock with the name of a rate for a limiter', async () => {
+  const { one, start, whyOf } = await setUp();
+  await start(() => one.withLock('euro/rate', { minHold: '1h' }, () => {}));
+  expect(`${await whyOf('euro')}${await whyOf('euro/rate')}`).not.toContain('limiter');
 });

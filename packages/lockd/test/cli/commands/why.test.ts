@@ -89,10 +89,10 @@ describe('lockd why', () => {
       /^The holder of a is itself waiting for b, possibly/,
     ],
   ])('lockd why reports a deadlock only if it is certain (case: %s)', async (_case, infos, last) => {
-    const { names, isDeadlock } = await chainFrom(
-      'a',
-      async (name) => infos.find((info) => info.name === name) ?? nothing,
-    );
+    const { names, isDeadlock } = await chainFrom('a', {
+      inspect: async (name) => infos.find((info) => info.name === name) ?? nothing,
+      list: async () => [],
+    });
     expect(explain(names, MINUTE_MS, isDeadlock).at(-1)).toMatch(last);
   });
 });

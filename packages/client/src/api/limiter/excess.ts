@@ -1,0 +1,26 @@
+import { Block } from './block.ts';
+import { Charge } from './charge.ts';
+import type { Limiters } from './limiters.ts';
+import type { Quota } from './quota.ts';
+
+/**
+ * Takes permits for what a call has spent beyond its estimate. If none are free, later calls queue behind the request.
+ * Resolves when the cluster has the request, or has not responded in time.
+ */
+export function chargeExcess({ parts: { core }, ledger }: Limiters, quota: Quota, cost: number): Promise<void> {
+  const { timers } = core;
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const alarm = timers.alarmIn(core.releaseTimeoutMs, timers.now(), () => resolve());
+  const block = new Block(core, quota, cost);
+  const onGranted = (): void => {
+    const [charge] = Charge.allOf(ledger, block, [cost]);
+    const nowMs = timers.now().monotonicMs;
+    charge?.begin(nowMs);
+    charge?.end(nowMs, cost);
+  };
+  void block
+    .ask(false, resolve)
+    .then(onGranted, () => block.release())
+    .finally(resolve);
+  return promise.finally(() => timers.waits.remove(alarm));
+}

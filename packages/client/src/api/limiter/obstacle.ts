@@ -1,0 +1,56 @@
+import { LockdError, ofLock } from '../../errors/errors.ts';
+import type { Limiters } from './limiters.ts';
+import type { Quota } from './quota.ts';
+
+/** However short `wait` is, the cluster has this long to respond. */
+export const ANSWER_MS = 1000;
+
+/** What keeps a call from starting. It ends a call whose `wait` is over, which then rejects with `refusalOf` it. */
+export class Obstacle extends Error {
+  readonly retryAfterMs: number | undefined;
+
+  constructor(text: string, retryAfterMs?: number) {
+    super(text);
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+export const CONCURRENCY: Obstacle = new Obstacle('its concurrency is used up');
+export const EARLIER_CALLS: Obstacle = new Obstacle('earlier calls are still waiting');
+export const SLOW_CLUSTER: Obstacle = new Obstacle('the cluster has responded too slowly');
+
+export function paused(restMs: number): Obstacle {
+  return new Obstacle('it is paused', restMs);
+}
+
+/** `restMs` is the cluster's figure, which it has only for permits that are left to the leader. */
+export function usedUp({ key, perMs, marginMs }: Quota, restMs?: number): Obstacle {
+  const rate = key === undefined ? 'rate' : `rate ${JSON.stringify(key)}`;
+  return new Obstacle(`its ${rate} is used up`, restMs ?? Math.ceil(perMs + marginMs));
+}
+
+/** Returns the error of a call that has not started within `waitMs`. It has a `cause` unless a limit is the reason. */
+export async function refusalOf(limiters: Limiters, name: string, waitMs: number, last: Obstacle): Promise<LockdError> {
+  const found = waitMs === 0 ? last : await reviewed(limiters, name, last);
+  const cause = found === SLOW_CLUSTER ? limiters.parts.core.noResponse(ANSWER_MS, 'not-applied') : found;
+  const when = waitMs === 0 ? 'now' : `within ${waitMs} ms`;
+  const start = `the limiter ${JSON.stringify(name)} could not start the call ${when}: ${cause.message}`;
+  const traits = { retryable: true, outcome: 'not-applied' } as const;
+  if (!(cause instanceof Obstacle))
+    return ofLock(name, new LockdError('LOCKD_WAIT_TIMEOUT', start, { ...traits, cause }));
+  const { retryAfterMs } = cause;
+  const options = { ...traits, detail: retryAfterMs === undefined ? {} : { retryAfterMs } };
+  const code = waitMs === 0 ? 'LOCKD_BUSY' : 'LOCKD_WAIT_TIMEOUT';
+  return ofLock(name, new LockdError(code, `${start}. \`lockd why\` shows the limits in force`, options));
+}
+
+/** What a waiting call knows may be from before an outage or a pause, so this reads once more. */
+function reviewed({ parts: { core }, notices }: Limiters, name: string, last: Obstacle): Promise<Error> {
+  return new Promise((resolve) => {
+    const cancel = core.timers.lastingAlarmIn(ANSWER_MS, () => resolve(SLOW_CLUSTER), true);
+    void notices
+      .read(name)
+      .then(({ pausedMs }) => resolve(pausedMs > 0 ? paused(pausedMs) : last), resolve)
+      .finally(cancel);
+  });
+}

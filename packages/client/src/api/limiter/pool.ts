@@ -1,0 +1,70 @@
+import type { Block } from './block.ts';
+import type { Quota } from './quota.ts';
+
+/**
+ * Costs that one client has spent of a rate, and the blocks that cover them. A later block outlasts an earlier one, so
+ * its spare room can cover earlier costs too. That is how refunds go back, and how small costs share a permit.
+ */
+export class Pool {
+  readonly quota: Quota;
+  /** Oldest first. */
+  readonly #blocks: Block[] = [];
+  #permits = 0;
+  #cost = 0;
+
+  constructor(quota: Quota) {
+    this.quota = quota;
+  }
+
+  get isEmpty(): boolean {
+    return this.#blocks.length === 0;
+  }
+
+  get cost(): number {
+    return this.#cost;
+  }
+
+  /** Whether fewer permits would do. */
+  get isOversized(): boolean {
+    return this.quota.permitsFor(this.#cost) < this.#permits;
+  }
+
+  /** The block covers `cost` by itself. */
+  add(block: Block, cost: number): void {
+    const sinceMs = ({ since }: Block): number => since?.monotonicMs ?? 0;
+    this.#blocks.splice(this.#blocks.findLastIndex((other) => sinceMs(other) <= sinceMs(block)) + 1, 0, block);
+    this.#permits += block.permits;
+    this.#cost += cost;
+    this.free(0);
+  }
+
+  /** Cancels the oldest blocks, as far as the others cover the remaining costs. */
+  free(cost: number): void {
+    this.#cost -= cost;
+    for (let oldest = this.#blocks[0]; oldest !== undefined; oldest = this.#blocks[0]) {
+      if (this.quota.worthOf(this.#permits - oldest.permits) < this.#cost) return;
+      this.#permits -= oldest.permits;
+      this.#blocks.shift();
+      oldest.cancel();
+    }
+  }
+
+  /**
+   * Leaves blocks to the leader's timer, with as many costs as they can cover. No cost may change afterwards. What remains
+   * is no newer than the oldest block, which stays if it has room to spare, unless `isFinal`.
+   */
+  release(isFinal: boolean): void {
+    const isFull = this.quota.worthOf(this.#permits) <= this.#cost;
+    for (const block of this.#blocks.splice(isFull || isFinal ? 0 : 1)) {
+      this.#permits -= block.permits;
+      this.#cost -= this.quota.worthOf(block.permits);
+      block.release();
+    }
+    if (this.isEmpty) this.#cost = 0;
+  }
+
+  /** Call this after `release`. */
+  moveTo(other: Pool): void {
+    for (const block of this.#blocks.splice(0)) other.add(block, this.#cost);
+  }
+}
