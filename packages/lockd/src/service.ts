@@ -32,7 +32,6 @@ export { Controller } from './embed/worker-thread/member/controller.ts';
 export type { MemberRecord, MemberStore } from './embed/worker-thread/member/member.ts';
 export { MemberDirectory } from './embed/worker-thread/member/member-directory.ts';
 export { openPodController } from './embed/worker-thread/pod/pod-platform.ts';
-export { readerOf } from './explain/limiter-state.ts';
 export { chainFrom, explain } from './explain/lock-text.ts';
 export { decodeCommand } from './lock-table/commands/command.ts';
 export { COMMAND, type Command, MODE, OP, OPCODE, OPTION, SESSION_COMMAND } from './lock-table/commands/definitions.ts';

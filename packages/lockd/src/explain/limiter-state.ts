@@ -1,6 +1,5 @@
 /** Finds the locks that make up a limiter. The CLI and the dashboard share this. */
 
-import type { LockClient } from '@lockd/client';
 import {
   LIMITER_METADATA,
   type NameInfo,
@@ -14,13 +13,10 @@ import {
 /** More than a limiter can have, because other locks may have such names. */
 const RATES_READ = 50;
 
+/** As in a client of the SDK. */
 export interface LockReader {
   inspect(name: string): Promise<NameInfo>;
-  list(prefix: string, limit: number): Promise<readonly NameInfo[]>;
-}
-
-export function readerOf(client: Pick<LockClient, 'inspect' | 'list'>): LockReader {
-  return { inspect: (name) => client.inspect(name), list: (prefix, limit) => client.list(prefix, { limit }) };
+  list(prefix: string, options: { readonly limit: number }): Promise<readonly NameInfo[]>;
 }
 
 /** What one lock is for a limiter. */
@@ -88,7 +84,7 @@ export async function readLimiter(info: NameInfo, reader: LockReader): Promise<L
     const found = each && limiterPartOf(each);
     return found?.role === 'rate' && found.limiter === name;
   };
-  const named = (await reader.list(rateNameOf(name, ''), RATES_READ).catch(() => [])).filter(isRate);
+  const named = (await reader.list(rateNameOf(name, ''), { limit: RATES_READ }).catch(() => [])).filter(isRate);
   const names = [name, pauseNameOf(name), rateNameOf(name), ...named.map((each) => each.name)];
   const [calls, pause, ...others] = await Promise.all(names.map(inspect));
   const rates = others.filter(isRate);

@@ -1,6 +1,6 @@
 /** Compares what `lockd why` reports with the requests that the programs have made. */
 import type { LockClient } from '@lockd/client';
-import { chainFrom, explain, readerOf } from 'lockd/service';
+import { chainFrom, explain } from 'lockd/service';
 import { Violation } from '../../world/violation.ts';
 import type { Observer } from './observer.ts';
 import type { Wait } from './scope.ts';
@@ -10,7 +10,7 @@ export async function checkWhy(auditor: LockClient, witness: Observer, nowMs: nu
   if (witness.pendingSince(nowMs).length === 0) return;
   for (const { name, waiterCount } of await auditor.list()) {
     if (waiterCount === 0) continue;
-    const { names, isDeadlock } = await chainFrom(name, readerOf(auditor));
+    const { names, isDeadlock } = await chainFrom(name, auditor);
     const text = explain(names, 0, isDeadlock).join(' ');
     for (const [place, { name: next }] of names.slice(1).entries()) {
       const holders = names[place]?.holders ?? [];

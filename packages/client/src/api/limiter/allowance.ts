@@ -2,8 +2,8 @@ import type { Instant } from '../../time/clock.ts';
 import { elapsedMs } from '../../time/lease-clock.ts';
 import type { Charge } from './charge.ts';
 import { chargeExcess } from './excess.ts';
-import type { Limiters } from './limiters.ts';
 import { type Quota, SLACK_MS } from './quota.ts';
+import type { Shared } from './shared.ts';
 
 /** What a call takes of one rate. */
 export interface Share {
@@ -16,19 +16,19 @@ export interface Share {
 
 /** The permission of the rates to start one call. It is either discarded, or it begins and ends. */
 export class Allowance {
-  readonly #limiters: Limiters;
+  readonly #shared: Shared;
   readonly #shares: readonly Share[];
   /** When the limiter was found not to be paused. */
   readonly #givenAt: Instant;
 
-  constructor(limiters: Limiters, shares: readonly Share[]) {
-    this.#limiters = limiters;
+  constructor(shared: Shared, shares: readonly Share[]) {
+    this.#shared = shared;
     this.#shares = shares;
     this.#givenAt = this.#now;
   }
 
   get #now(): Instant {
-    return this.#limiters.ledger.timers.now();
+    return this.#shared.ledger.timers.now();
   }
 
   get isValid(): boolean {
@@ -61,7 +61,7 @@ export class Allowance {
       charge?.end(nowMs, cost);
       if (excess > 0 || charge !== undefined) share.cost = cost;
       share.charge = undefined;
-      return excess > 0 ? [chargeExcess(this.#limiters, quota, excess)] : [];
+      return excess > 0 ? [chargeExcess(this.#shared, quota, excess)] : [];
     });
     return excesses.length === 0 ? undefined : Promise.all(excesses);
   }

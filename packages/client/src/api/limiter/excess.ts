@@ -1,13 +1,13 @@
 import { Block } from './block.ts';
 import { Charge } from './charge.ts';
-import type { Limiters } from './limiters.ts';
 import type { Quota } from './quota.ts';
+import type { Shared } from './shared.ts';
 
 /**
  * Takes permits for what a call has spent beyond its estimate. If none are free, later calls queue behind the request.
  * Resolves when the cluster has the request, or has not responded in time.
  */
-export function chargeExcess({ parts: { core }, ledger }: Limiters, quota: Quota, cost: number): Promise<void> {
+export function chargeExcess({ parts: { core }, ledger }: Shared, quota: Quota, cost: number): Promise<void> {
   const { timers } = core;
   const { promise, resolve } = Promise.withResolvers<void>();
   const alarm = timers.alarmIn(core.releaseTimeoutMs, timers.now(), () => resolve());

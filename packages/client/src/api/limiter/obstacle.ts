@@ -1,6 +1,6 @@
 import { LockdError, ofLock } from '../../errors/errors.ts';
-import type { Limiters } from './limiters.ts';
 import type { Quota } from './quota.ts';
+import type { Shared } from './shared.ts';
 
 /** However short `wait` is, the cluster has this long to respond. */
 export const ANSWER_MS = 1000;
@@ -30,9 +30,9 @@ export function usedUp({ key, perMs, marginMs }: Quota, restMs?: number): Obstac
 }
 
 /** Returns the error of a call that has not started within `waitMs`. It has a `cause` unless a limit is the reason. */
-export async function refusalOf(limiters: Limiters, name: string, waitMs: number, last: Obstacle): Promise<LockdError> {
-  const found = waitMs === 0 ? last : await reviewed(limiters, name, last);
-  const cause = found === SLOW_CLUSTER ? limiters.parts.core.noResponse(ANSWER_MS, 'not-applied') : found;
+export async function refusalOf(shared: Shared, name: string, waitMs: number, last: Obstacle): Promise<LockdError> {
+  const found = waitMs === 0 ? last : await reviewed(shared, name, last);
+  const cause = found === SLOW_CLUSTER ? shared.parts.core.noResponse(ANSWER_MS, 'not-applied') : found;
   const when = waitMs === 0 ? 'now' : `within ${waitMs} ms`;
   const start = `the limiter ${JSON.stringify(name)} could not start the call ${when}: ${cause.message}`;
   const traits = { retryable: true, outcome: 'not-applied' } as const;
@@ -45,7 +45,7 @@ export async function refusalOf(limiters: Limiters, name: string, waitMs: number
 }
 
 /** What a waiting call knows may be from before an outage or a pause, so this reads once more. */
-function reviewed({ parts: { core }, notices }: Limiters, name: string, last: Obstacle): Promise<Error> {
+function reviewed({ parts: { core }, notices }: Shared, name: string, last: Obstacle): Promise<Error> {
   return new Promise((resolve) => {
     const cancel = core.timers.lastingAlarmIn(ANSWER_MS, () => resolve(SLOW_CLUSTER), true);
     void notices

@@ -5,9 +5,9 @@ import { shortened } from '../../support/printable.ts';
 import { HeldLock } from '../held-lock.ts';
 import type { Limits } from '../options/limiter-options.ts';
 import { LOCK } from '../results.ts';
-import type { Limiters } from './limiters.ts';
 import { CONCURRENCY } from './obstacle.ts';
 import { SLACK_MS } from './quota.ts';
+import type { Shared } from './shared.ts';
 
 /** The group is metadata only for operators, so a long one must not fail the call. */
 const MAX_GROUP_SHOWN = 200;
@@ -38,7 +38,7 @@ export class Permit {
   }
 
   /** Throws `CONCURRENCY` if the request does not wait, and no permit is free. */
-  static async take({ parts: { acquiring }, ledger }: Limiters, request: PermitRequest): Promise<Permit> {
+  static async take({ parts: { acquiring }, ledger }: Shared, request: PermitRequest): Promise<Permit> {
     const { name, group, isTry, background, signal, onQueued } = request;
     const { concurrency, mark, maxHoldMs = 0 } = request.limits;
     // The lease frees the permit after `maxHold` even if this process has crashed. Without a limit, nobody waits for it.

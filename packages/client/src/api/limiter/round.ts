@@ -3,10 +3,10 @@ import { LockdError } from '../../errors/errors.ts';
 import { Allowance } from './allowance.ts';
 import { Block } from './block.ts';
 import { Charge } from './charge.ts';
-import type { Limiters } from './limiters.ts';
 import { type Notice, quotasInForce } from './notices.ts';
 import { type Obstacle, paused, usedUp } from './obstacle.ts';
 import type { Quota } from './quota.ts';
+import type { Shared } from './shared.ts';
 import type { Start } from './start.ts';
 
 /** Bounds the time between the reads of a pause, whose end the cluster knows only roughly, and `unreserve` can change. */
@@ -17,7 +17,7 @@ const RETRY_MS = 250;
 const TOGETHER_MS = 1500;
 
 export interface RoundHost {
-  readonly limiters: Limiters;
+  readonly shared: Shared;
   readonly name: string;
   /** The latest one that a round has read. */
   notice: Notice | undefined;
@@ -49,7 +49,7 @@ export class Round {
   }
 
   async run(): Promise<void> {
-    const { core } = this.#host.limiters.parts;
+    const { core } = this.#host.shared.parts;
     while (this.starts.size > 0) {
       try {
         await this.#attempt();
@@ -71,18 +71,18 @@ export class Round {
 
   /** Asks for all missing and stale blocks in one frame, beside the read. */
   async #attempt(): Promise<void> {
-    const { limiters, name } = this.#host;
-    void limiters.notices.read(name);
+    const { shared, name } = this.#host;
+    void shared.notices.read(name);
     const asked = this.#quotas.map((quota, at) => this.#ask(quota, at));
     for (const granted of asked) countAsHandled(granted);
     for (const granted of asked) await granted;
     if (this.starts.size === 0) return;
-    const notice = await limiters.notices.read(name);
+    const notice = await shared.notices.read(name);
     if (this.starts.size === 0) return;
     if (notice.pausedMs > 0) return await this.#awaitEndOfPause(notice.pausedMs);
     this.#host.notice = notice;
     const { limits } = this.#first;
-    limiters.notices.announce(name, limits, notice);
+    shared.notices.announce(name, limits, notice);
     if (quotasInForce(limits, notice).some(({ count }, at) => count < (this.#quotas[at] as Quota).count)) {
       this.#cancelFrom(0);
       this.#host.takeBack([...this.starts]);
@@ -91,7 +91,7 @@ export class Round {
 
   async #ask(quota: Quota, at: number): Promise<void> {
     if (this.#hasFreshBlock(quota, at)) return;
-    const { core } = this.#host.limiters.parts;
+    const { core } = this.#host.shared.parts;
     const block = (this.#blocks[at] ??= new Block(core, quota, this.#costOf(quota, at)));
     const isShared = this.starts.size > 1;
     let cancelSplit: (() => void) | undefined;
@@ -117,22 +117,22 @@ export class Round {
   }
 
   async #awaitEndOfPause(firstRestMs: number): Promise<void> {
-    const { limiters, name } = this.#host;
+    const { shared, name } = this.#host;
     if (this.#first.isTry) throw paused(firstRestMs);
     this.#cancelFrom(0);
     for (let restMs = firstRestMs; restMs > 0 && this.starts.size > 0;) {
       this.#host.onObstacle(this, paused(restMs));
       await this.#sleep(Math.min(Math.max(restMs / 100, MIN_POLL_MS), MAX_POLL_MS));
-      if (this.starts.size > 0) restMs = (await limiters.notices.read(name)).pausedMs;
+      if (this.starts.size > 0) restMs = (await shared.notices.read(name)).pausedMs;
     }
   }
 
   #allow(): void {
-    const { limiters } = this.#host;
+    const { shared } = this.#host;
     const charges = this.#quotas.map(({ count }, at) => {
       const block = this.#blocks[at];
       const costs = Array.from(this.starts, (start) => start.costOf(at, count));
-      return block && Charge.allOf(limiters.ledger, block, costs);
+      return block && Charge.allOf(shared.ledger, block, costs);
     });
     this.#blocks.length = 0;
     for (const [place, start] of this.#end().entries()) {
@@ -141,7 +141,7 @@ export class Round {
         cost: start.costOf(at, quota.count),
         charge: charges[at]?.[place],
       }));
-      start.allowance = new Allowance(limiters, shares);
+      start.allowance = new Allowance(shared, shares);
       start.resolve();
     }
   }
@@ -156,7 +156,7 @@ export class Round {
   }
 
   #hasFreshBlock(quota: Quota, at: number): boolean {
-    const now = this.#host.limiters.ledger.timers.now();
+    const now = this.#host.shared.ledger.timers.now();
     const block = this.#blocks[at];
     return block === undefined ? this.#costOf(quota, at) === 0 : quota.isFresh(block.since, now);
   }
@@ -170,6 +170,6 @@ export class Round {
   }
 
   #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#host.limiters.ledger.timers.lastingAlarmIn(ms, resolve, false));
+    return new Promise((resolve) => void this.#host.shared.ledger.timers.lastingAlarmIn(ms, resolve, false));
   }
 }

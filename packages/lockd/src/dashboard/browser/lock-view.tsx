@@ -60,7 +60,7 @@ const WAITERS: readonly Column<Waiter>[] = [
 
 const READER: LockReader = {
   inspect: (name) => connection.request<NameInfo>((id) => ['inspect', id, canonicalName(name)]),
-  list: (prefix, limit) => connection.request<NameInfo[]>((id) => ['list', id, canonicalName(prefix), limit, null]),
+  list: (prefix, { limit }) => connection.request<NameInfo[]>((id) => ['list', id, canonicalName(prefix), limit, null]),
 };
 
 interface LockViewProps {
