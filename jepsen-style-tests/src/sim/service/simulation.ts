@@ -317,8 +317,8 @@ class ServiceSimulation implements Run {
 
   /**
    * A member that was removed before its data directory was registered is refused as unknown, not as removed. It must
-   * report that refusal, but no leader will commit its entries or its detaches. The same holds for a learner that has
-   * met a copy of the only voter, and so refuses the original.
+   * report that refusal, but no leader will commit its entries or its detaches. The same holds for a learner that met
+   * a copy of the only voter before its own demotion, and so refuses the original.
    */
   #isShutOut({ id, driver, supersededPeers }: ServiceNode): boolean {
     const { configuration } = this.#checker;

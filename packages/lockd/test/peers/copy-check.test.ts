@@ -96,6 +96,31 @@ describe('a copy of the data directory of an only voter', () => {
     },
   );
 
+  test('does not keep a learner that has met it from following the original again', async () => {
+    const learner = await addLearner();
+    const disk = copyOf(original);
+    await recordAddress('n2');
+    original.kill();
+    const copy = await start('n1', disk);
+    expect(await outcome(copy, LONG_MS)).toContain('n2 has committed entries');
+    copy.kill();
+    original = await start('n1', original.disk);
+    await time.pass(LONG_MS);
+    expect(learner.driver.status()).toMatchObject({ leader: 'n1', commitIndex: original.driver.status().lastIndex });
+  });
+
+  test('makes a learner that has followed it refuse the original, which reports that', async () => {
+    const learner = await addLearner();
+    original.kill();
+    const copy = await start('n1', copyOf(original));
+    await time.pass(LONG_MS);
+    copy.kill();
+    original = await start('n1', original.disk);
+    await time.pass(LONG_MS);
+    expect(learner.driver.status().leader).toBeUndefined();
+    expect(original.service.status().reason).toContain('n2 has been in contact with a newer copy');
+  });
+
   test('asks a learner that only the last entries of its log name, and that answers late', async () => {
     const adding = addLearner();
     let disk: SimulatedDisk | undefined;
