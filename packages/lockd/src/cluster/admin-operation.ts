@@ -30,6 +30,8 @@ export interface Cluster {
   readonly addresses: Pick<PeerAddresses, 'peerAddressOf' | 'advertisedBy' | 'clientAddressOf'>;
   readonly levels: Pick<LevelKeeper, 'current' | 'verdict' | 'raise'>;
   readonly guard?: Pick<SplitBrainGuard, 'bootstrapWarning'>;
+  /** Begins a linearizable read. */
+  read(pending: { answer(): void; fail(): void }): void;
   /** Whether the members are embedded instances. */
   readonly isInstance?: boolean;
 }

@@ -1,7 +1,6 @@
 import { printableJson, withoutSecrets } from '@lockd/client/portable';
 import type { AdminAnswer } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
-import { membersOf } from '@lockd/raft';
 import { clientUrlProblem, hostPortProblem } from '../config/addresses.ts';
 import { isNodeName, NODE_NAME_RULE } from '../config/config.ts';
 import { type AppSender, type GatewayPayload, payloadContent } from '../peers/app-payload.ts';
@@ -9,18 +8,15 @@ import type { Clock } from '../support/clock.ts';
 import {
   ASK_LEADER,
   type Cluster,
-  isReachable,
-  isStalled,
   OPERATION_LIMITS,
   type Operation,
   type OperationArguments,
   refused,
-  replicationOf,
-  roleOf,
   type Step,
 } from './admin-operation.ts';
 import { AddMember, PromoteMember, RemoveMember } from './change-members.ts';
 import { FinishUpgrade } from './finish-upgrade.ts';
+import { ListMembers } from './list-members.ts';
 import { TransferLeader } from './transfer-leader.ts';
 
 export interface OperationsDependencies {
@@ -246,7 +242,7 @@ function begin(cluster: Cluster, op: string, args: OperationArguments): Operatio
     if (address !== undefined && problem !== undefined)
       return refused('invalid', `${printableJson(withoutSecrets(address))}: ${problem}`);
   }
-  if (op === 'member-list') return listMembers(cluster);
+  if (op === 'member-list') return new ListMembers(cluster);
   if (op === 'finish-upgrade') return new FinishUpgrade(cluster);
   if (op === 'transfer-leader') return new TransferLeader(cluster, name as NodeId | undefined);
   const Change = CHANGES.get(op);
@@ -275,26 +271,4 @@ function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
 
 function text(value: unknown): string | undefined {
   return typeof value === 'string' && value !== '' ? value : undefined;
-}
-
-/** Lists all members, as the leader sees them. */
-function listMembers(cluster: Cluster): AdminAnswer {
-  const status = cluster.driver.status();
-  const members = membersOf(status.configuration).map((name) => ({
-    name,
-    role: roleOf(status, name),
-    isLeader: name === cluster.self,
-    reachable: isReachable(cluster, name),
-    peer: cluster.addresses.peerAddressOf(name) ?? null,
-    advertisedPeer: cluster.addresses.advertisedBy(name) ?? null,
-    client: cluster.addresses.clientAddressOf(name) ?? null,
-    instance: cluster.driver.instanceOf(name) ?? null,
-    isReadmitted: cluster.driver.isReadmitted(name),
-    ...replicationOf(cluster, name),
-    /** Last entry that the leader knows to be on the member's disk. */
-    matchIndex: name === cluster.self ? status.stableIndex : (cluster.driver.progressOf(name)?.matchIndex ?? 0),
-    isStalled: isStalled(cluster, name),
-  }));
-  const isChanging = status.configuration.outgoing.length > 0 || !cluster.driver.isConfigurationConfirmed();
-  return { ok: true, leader: cluster.self, term: status.term, lastIndex: status.lastIndex, isChanging, members };
 }

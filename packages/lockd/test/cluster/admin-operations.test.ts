@@ -20,6 +20,7 @@ class FakeCluster {
   isConfirmed = true;
   holdsBack = false;
   hasPart = true;
+  hasQuorum = true;
   isDiskStalled = false;
   transferred: (NodeId | undefined)[] = [];
   readonly changes: ConfigurationChange[] = [];
@@ -49,6 +50,7 @@ class FakeCluster {
   peerAddressOf = (name: NodeId): string | undefined => this.addresses.get(name)?.peer ?? `${name}:7201`;
   advertisedBy = (name: NodeId): string => `${name}:7201`;
   clientAddressOf = (): string | undefined => undefined;
+  read = (pending: { answer(): void }): void => (this.hasQuorum ? pending.answer() : undefined);
   makeSnapshot = (): void => {};
 
   transferLeadership(to: NodeId | undefined): void {
@@ -110,7 +112,7 @@ beforeEach(() => {
     clock,
     cluster: {
       ...{ self: cluster.self, clock, electionTimeoutMs: cluster.electionTimeoutMs, levels: cluster.levels },
-      ...{ driver: cluster, addresses: cluster },
+      ...{ driver: cluster, addresses: cluster, read: cluster.read },
     },
     peers: {
       sendApp: (to, payload) => {
@@ -138,6 +140,16 @@ describe('admin operations on the leader', () => {
     expect(cluster.learners).toEqual(['n4']);
     expect(cluster.addressOf(node('n4'))).toEqual({ peer: 'host4:7201', client: undefined, isGiven: true });
     expect(ask('member-add', { name: 'n4', peer: 'host4:7201' }).value).toMatchObject({ ok: true, already: true });
+  });
+
+  test('a leader that no quorum confirms lists no members, because a backup would take its last index', () => {
+    cluster.hasQuorum = false;
+    const answer = ask('member-list');
+    clock.advance(1000);
+    expect([answer.value, sent]).toEqual([undefined, []]);
+    Object.assign(cluster, { role: 'follower', leader: node('n2') });
+    clock.advance(100);
+    expect(sent).toMatchObject([{ to: 'n2', payload: { type: 'admin' } }]);
   });
 
   test('adding a moved member records its address as given, also if the member has advertised it before', () => {
