@@ -147,7 +147,7 @@ export class Site {
   /** Drops `--initial-cluster` if it lists a former member, or if `lockd status` advises that. */
   reviewFlags(): void {
     const founders = this.members.filter((member) => this.isFounder(member)).length;
-    if (founders < this.#founders.length || 2 * founders < this.members.length) this.dropInitialCluster();
+    if (founders < this.#founders.length || 2 * founders <= this.members.length) this.dropInitialCluster();
   }
 
   /** The state of every member and of every other running node, for a failure's message. */

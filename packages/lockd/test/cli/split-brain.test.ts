@@ -169,17 +169,12 @@ describe('split-brain protection (built package)', () => {
     expect((await lockd('verify', '--data-dir', at('recovered-n1'))).stdout).toContain('Quarantined');
   });
 
-  test('member promote demands --join for the initial member before the added members can form a quorum without it', {
-    tags: 'thorough',
-  }, async () => {
+  test('member promote demands --join for the only initial member', { tags: 'thorough' }, async () => {
     const founder = await start('n1', 'grown-n1', { initialCluster: listOf('n1') });
     const ask = (...args: string[]): ReturnType<typeof lockd> => lockd(...args, '--endpoints', founder.clientUrl);
-    const warning = 'Restart n1 with --join';
-    for (const name of ['n2', 'n3'] as const) {
-      await ask('member', 'add', name, '--peer', `127.0.0.1:${ports[name]}`);
-      await start(name, `grown-${name}`, { join: listOf('n1') });
-      const { code, stderr } = await ask('member', 'promote', name, '--wait');
-      expect([code, stderr.includes(warning)]).toEqual(name === 'n3' ? [1, true] : [0, false]);
-    }
+    await ask('member', 'add', 'n2', '--peer', `127.0.0.1:${ports.n2}`);
+    await start('n2', 'grown-n2', { join: listOf('n1') });
+    const { code, stderr } = await ask('member', 'promote', 'n2', '--wait');
+    expect([code, stderr.includes('Restart n1 with --join')]).toEqual([1, true]);
   });
 });

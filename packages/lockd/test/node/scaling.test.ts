@@ -68,8 +68,11 @@ test('after all nodes restart at new addresses, their configuration overrides th
   await until('n1 to serve', () => first.isServing);
   const second = { name: 'n2', peer: before.get('n2') };
   expect(await operate(first, 'member-add', second)).toMatchObject({ ok: true });
+  // The only initial member could not give n2 a vote.
+  await nodes.pop()?.stop();
+  const restarted = await start('n1', before);
   await start('n2', before);
-  await until('n2 to have a vote', async () => (await operate(first, 'member-promote', second)).ok);
+  await until('n2 to have a vote', async () => (await operate(restarted, 'member-promote', second)).ok);
   await Promise.all(nodes.splice(0).map((node) => node.stop()));
 
   for (const name of after.keys()) await start(name, after);
