@@ -45,7 +45,7 @@ export class SeenLogs {
   add(report: Report): void {
     const { id, cluster, log, logs = [] } = report;
     if (cluster !== null && log && log.index > 0)
-      this.#unread.set(id, { report, firstIndex: cluster.firstIndex, index: log.index });
+      this.#unread.set(id, { report, firstIndex: cluster.firstIndex, index: log.lastIndex ?? log.index });
     for (const end of logs) this.#logs.push({ ...end, report, firstIndex: end.cluster.firstIndex });
   }
 

@@ -79,7 +79,7 @@ describe('joining', () => {
     await fleet.until(() => b.report().state === 'ready', 500);
     const { cluster, term, index, name, members } = a.report();
     const shared = { cluster, term, index, leader: clientOf('a'), leaderlessMs: 0, isAddressProven: true };
-    const log = { index, isCopy: false, hasLeader: true };
+    const log = { lastIndex: index, isCopy: false, hasLeader: true };
     expect(a.report()).toMatchObject({ ...shared, log: { ...log, isSoleVoter: true, isServing: true } });
     expect(b.report()).toMatchObject({ ...shared, log: { ...log, isSoleVoter: false, isServing: false } });
     expect(members).toMatchObject([{ role: 'voter' }, { role: 'learner', client: clientOf('b') }]);
