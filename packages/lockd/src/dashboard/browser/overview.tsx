@@ -82,8 +82,9 @@ function commandRates(samples: readonly Sample[]): Point[] {
   return samples.map(({ atMs, status }, at) => {
     const { atMs: beforeMs = atMs, status: before } = samples[at - 1] ?? {};
     // Compare commit indexes only if the same node reported both and was ready. Behind a load balancer another node may
-    // respond, and the index of a starting node jumps while it catches up.
-    const isComparable = before?.name === status?.name && before?.isReady === true && atMs > beforeMs;
+    // respond, and the index of a starting node jumps, also if it restarts between two samples.
+    const isSameRun = before?.name === status?.name && before?.term === status?.term;
+    const isComparable = isSameRun && before?.isReady === true && atMs > beforeMs;
     const count = status === undefined || !isComparable ? -1 : status.commitIndex - before.commitIndex;
     return { atMs, value: count < 0 ? undefined : (1000 * count) / (atMs - beforeMs) };
   });
