@@ -31,6 +31,18 @@ export const SCENES: Readonly<Record<string, Scene>> = {
     },
   },
 
+  restarts: {
+    calls: [/^rename m1\/data\/raft\/snapshot-spare /, /^write-at m1\/data\/raft\/snapshot-/],
+    async play(stage) {
+      const [[port], dataDir] = [await stage.ports(1), stage.path('m1/data')];
+      // The third and the fourth start overwrite an earlier snapshot.
+      for (let start = 0; start < 4; start++) {
+        await using locks = await embed({ peers: 'this-machine', port, dataDir });
+        await stage.run(locks, 2, ['m1/data']);
+      }
+    },
+  },
+
   compaction: {
     calls: [/^rename .*snapshot-/, /^remove m1\/data\/raft\/log\/\d+\.ldb/],
     async play(stage) {

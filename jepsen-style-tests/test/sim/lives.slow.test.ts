@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { ONLY_MEMBER_RESTARTS } from '../../src/sim/lives/faults.ts';
 import { simulateLives } from '../../src/sim/lives/simulation.ts';
 
 /** The recorded seeds reach their situations only with these. */
@@ -11,7 +12,7 @@ test.for([1, 2, 3, 4])(
   async (seed) => {
     const { failure, injectedFaults, counts } = await simulateLives({ seed, world: 'lives' });
     expect(failure).toBeUndefined();
-    expect([1, 2, 3]).toContain(injectedFaults.length);
+    expect([1, 2, 3]).toContain(injectedFaults.filter(({ what }) => what !== ONLY_MEMBER_RESTARTS).length);
     expect(counts['lock granted']).toBeGreaterThan(0);
   },
 );

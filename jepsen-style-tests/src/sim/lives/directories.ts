@@ -58,6 +58,9 @@ export class Directories {
 
   onTransition(machine: Machine, event: TraceEvent): void {
     if (event.type === 'start') this.#onStart(machine);
+    // The snapshot with which an only member raises its index confirms its configuration.
+    if (event.type === 'snapshot' && membersOf(event.state.configuration).join() === machine.name)
+      this.#lastRemoved = [];
     if (event.type !== 'send' && event.type !== 'receive') return;
     const { message } = event;
     if (message.type === 'vote-request') {

@@ -1,9 +1,10 @@
-import type { TraceEvent } from '@lockd/raft';
+import { membersOf, type TraceEvent } from '@lockd/raft';
 import type { Chance, World } from '@lockd/raft/testing';
 import type { Internet } from 'lockd/service';
 import { SECOND_US } from '../raft/member-faults.ts';
 import { StreamCuts } from '../service/stream-cuts.ts';
 import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
+import { Violation } from '../world/violation.ts';
 import type { Machine } from './machine.ts';
 import type { Operator } from './operator.ts';
 import { pickByWeight } from './pick-by-weight.ts';
@@ -23,7 +24,9 @@ const FAULT_WEIGHTS = {
   'command interrupted': 1,
 } as const;
 type Fault = keyof typeof FAULT_WEIGHTS;
-export const LIFE_FAULTS: readonly string[] = Object.keys(FAULT_WEIGHTS);
+/** This fault strikes between two procedures, besides the others. */
+export const ONLY_MEMBER_RESTARTS = 'only member restarts';
+export const LIFE_FAULTS: readonly string[] = [...Object.keys(FAULT_WEIGHTS), ONLY_MEMBER_RESTARTS];
 
 /** The steps at which a fault strikes: at one of the first `times` occurrences after it was armed. */
 const STEPS = {
@@ -72,7 +75,7 @@ export class Faults {
 
   /** Arms a fault of one of these kinds. If its step does not occur in the current procedure, it waits for the next. */
   arm({ name, chance }: Omit<Drawn, 'fault'>, kinds: ReadonlySet<string>): void {
-    const faults = LIFE_FAULTS.filter((fault) => kinds.has(fault)) as Fault[];
+    const faults = Object.keys(FAULT_WEIGHTS).filter((fault) => kinds.has(fault)) as Fault[];
     if (faults.length === 0) return;
     const drawn = { name, chance, fault: pickByWeight(chance, faults, (fault) => FAULT_WEIGHTS[fault]) };
     const step = pickByWeight(chance, Object.keys(STEPS) as Step[], (each) => STEPS[each].weight);
@@ -82,6 +85,32 @@ export class Faults {
   /** Carries out the faults whose step has not come. */
   strikeRest(): void {
     for (const { drawn } of this.#armed.splice(0)) this.#strike(drawn, undefined);
+  }
+
+  /**
+   * Sometimes restarts an only member up to four times, and cuts most of those starts short. It must then continue at
+   * the current time.
+   */
+  async restartOnlyMember(kinds: ReadonlySet<string>): Promise<void> {
+    const { injector, site, operator } = this.#context;
+    const [machine] = site.members;
+    const configuration = machine?.service?.driver.status().configuration;
+    if (machine === undefined || configuration === undefined || membersOf(configuration).length > 1) return;
+    const drawn = kinds.has(ONLY_MEMBER_RESTARTS) ? injector.ambush('only member', 'restart', 600) : undefined;
+    if (drawn === undefined) return;
+    injector.struck({ name: drawn.name, fault: ONLY_MEMBER_RESTARTS });
+    const { chance } = drawn;
+    let startIndex = 0;
+    for (let count = chance.between(1, 4); count > 0; count -= 1) {
+      machine.crash(chance.oneIn(2));
+      startIndex = 1000 * machine.wallMs();
+      await operator.sleep(chance.pick([2, 50, 1_000]));
+      machine.start();
+      await operator.sleep(chance.pick([chance.below(30), chance.below(30), 500]));
+    }
+    await operator.until('the start of the only member', () => machine.service?.isServing === true);
+    if ((machine.service?.driver.status().lastIndex ?? 0) < startIndex)
+      throw new Violation('starts raise the index', `${machine.label} continues below ${startIndex}`);
   }
 
   /** Makes running machines seem lost for a while, mostly for longer than their replacement takes. */

@@ -29,6 +29,7 @@ interface Promises {
  * - Removals are final: `member remove` succeeds before a further configuration entry has confirmed a voter's removal.
  * - Fresh reads: a replaced leader answers a read after a later leader has committed.
  * - Locks and jobs: a lock has two holders, a fencing token falls, a finished job runs again, or the held lock is lost.
+ * - Starts raise the index: an only member continues below the time of its restart.
  * - Procedures finish: a step takes over 60 s after its start or its last remedy. A procedure ends when exactly the
  *   intended members vote, and all running ones are ready and linked to each other.
  */

@@ -14,7 +14,7 @@
  * Besides that, a life has only one to three faults: crashes, network partitions, a frozen leader or an interrupted
  * command. Each strikes at a step of the bootstrap or of a procedure, such as the installation of a snapshot. If that
  * step never occurs, the fault strikes after the last procedure. A crashed member may stay down through later
- * procedures. `--outline` prints the procedures and the faults.
+ * procedures. Between procedures, an only member is also restarted. `--outline` prints the procedures and the faults.
  */
 import { Chance, type World } from '@lockd/raft/testing';
 import { clientUrlOf, Internet } from 'lockd/service';
@@ -183,6 +183,7 @@ class Life implements Run {
         await (procedure === undefined ? this.#procedures.bootstrap() : this.#procedures.perform(procedure));
         this.#compareDirectories();
         await this.#operator.until('the first grant', () => this.#anchor.isHolding);
+        await this.#faults.restartOnlyMember(this.#profile.faults);
         if (number === procedures) this.#faults.strikeRest();
         await this.#operator.sleep(chance.pick([0, 50, 500]));
       }

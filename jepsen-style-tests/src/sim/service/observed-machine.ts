@@ -1,5 +1,5 @@
 import type { EntryRun, LogIndex } from '@lockd/raft';
-import type { SnapshotReader, SnapshotWriter, StateMachine } from '@lockd/raft/node';
+import type { SnapshotOptions, SnapshotReader, SnapshotWriter, StateMachine } from '@lockd/raft/node';
 import type { LockTable } from 'lockd/service';
 import { fingerprint } from '../raft/list-machine.ts';
 
@@ -56,12 +56,14 @@ export class ObservedMachine implements StateMachine {
     return this.#inner.unreadable;
   }
 
-  beginSnapshot(): SnapshotReader {
+  beginSnapshot(options?: SnapshotOptions): SnapshotReader {
     const table = this.#table;
     let { index } = table;
     this.#events.compare(index, table.quickHash());
     const reader =
-      this.#blockRecords === undefined ? this.#inner.beginSnapshot() : table.beginSnapshot(this.#blockRecords);
+      this.#blockRecords === undefined || options?.isInPlace === true
+        ? this.#inner.beginSnapshot(options)
+        : table.beginSnapshot(this.#blockRecords);
     let blocks = 0;
     return {
       next: () => {

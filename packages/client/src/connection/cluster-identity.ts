@@ -54,13 +54,13 @@ export class ClusterIdentity {
     if (this.#lostIndex === undefined) return undefined;
     const remedy = this.#isEmbedded
       ? 'A data directory was restored or copied. Check the resources that the locks protect, and restart this process'
-      : 'An operator must start a new cluster with lockd recover --successor. If an embedded cluster has set a copied disk aside, restart this process instead';
+      : 'An operator must start a new cluster with lockd recover --successor. If the cluster has only one member, or an embedded cluster has set a copied disk aside, restart this process instead';
     return `this cluster runs with an older copy of its data, or was bootstrapped again: it lacks log entry ${this.#lostIndex}, which this client has seen, so it would reissue fencing tokens. ${remedy}`;
   }
 
   /**
-   * Records that the cluster's log was rolled back: it committed a new entry below an index that this client had
-   * already seen.
+   * Records that the cluster's log was rolled back: it has skipped an index that this client has seen, or committed a
+   * new entry below one.
    */
   noteRollback(): void {
     this.#lostIndex ??= this.#highestIndex;

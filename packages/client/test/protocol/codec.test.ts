@@ -41,7 +41,10 @@ const value = fc.letrec((tie) => ({
 const message = fc.tuple(fc.string({ unit: 'grapheme' }), value, value).map((fields) => fields as unknown[]);
 const hello = fc.tuple(
   fc.constant('hello'),
-  fc.record({ version: fc.nat(), life: fc.string({ unit: 'grapheme' }) }, { noNullPrototype: true }),
+  fc.record(
+    { version: fc.nat(), highestIndex: fc.maxSafeNat(), life: fc.string({ unit: 'grapheme' }) },
+    { noNullPrototype: true },
+  ),
 );
 const frame = fc.array(fc.oneof({ weight: 9, arbitrary: message }, hello), { maxLength: 20 });
 

@@ -29,6 +29,8 @@ export class Connection extends Responder {
    * command, or opens no session.
    */
   isOverflow = false;
+  /** The highest log index that the client had seen before it connected. */
+  highestIndex = 0;
   readonly #socket: FrameSocket;
   readonly #codec: Codec;
   readonly #events: ConnectionEvents;

@@ -35,7 +35,10 @@ export function turn(node: NodeParts): void {
   timings.endTurn(driver, beganMs);
 
   // Handle changes of membership and leadership, on which leases and command routing depend.
-  if (areMembersChanged) node.addresses.refresh();
+  if (areMembersChanged) {
+    node.addresses.refresh();
+    gateway.checkGaps();
+  }
   for (const { condition, reason } of conditions) follow(node, condition, reason);
   if (status !== undefined) followLeader(node, status);
   if (isDiskStalled !== undefined) node.conditionLog.logDisk(isDiskStalled, node.health.stallRemedy());

@@ -1,8 +1,15 @@
 import { ENTRY_KIND, type EntryRun } from '@lockd/raft';
-import { type SnapshotReader, type SnapshotWriter, type StateMachine, StorageError } from '@lockd/raft/node';
+import {
+  type SnapshotOptions,
+  type SnapshotReader,
+  type SnapshotWriter,
+  type StateMachine,
+  StorageError,
+} from '@lockd/raft/node';
 import { LATEST_LEVEL, LaterLevel } from '../lock-table/commands/levels.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { TableSink } from '../lock-table/state/sink.ts';
+import { inPlaceSnapshot, SnapshotLayout } from './in-place-snapshot.ts';
 
 export interface StateMachineEvents {
   /** Called before each batch of log entries is applied. */
@@ -23,6 +30,8 @@ export class LockStateMachine implements StateMachine {
   readonly #sink: TableSink;
   readonly #events: StateMachineEvents;
   #unreadable: string | undefined;
+  /** That of the snapshot that was restored last. */
+  #layout = new SnapshotLayout();
 
   constructor(table: LockTable, sink: TableSink, events: StateMachineEvents) {
     this.#table = table;
@@ -54,14 +63,18 @@ export class LockStateMachine implements StateMachine {
     }
   }
 
-  beginSnapshot(): SnapshotReader {
+  beginSnapshot({ isInPlace = false }: SnapshotOptions = {}): SnapshotReader {
+    if (isInPlace) return inPlaceSnapshot(this.#table, this.#layout);
     return this.#table.beginSnapshot(SNAPSHOT_SLICE_RECORDS);
   }
 
   beginRestore(): SnapshotWriter {
     const writer = this.#table.beginRestore();
+    const layout = new SnapshotLayout();
+    this.#layout = layout;
     return {
       write: (chunk) => {
+        layout.scan(chunk);
         try {
           writer.write(chunk);
         } catch (error) {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { firstIndex, type KnownIndexes } from '../../src/backup/first-index.ts';
+import { firstIndex, indexAtStart, type KnownIndexes } from '../../src/backup/first-index.ts';
 
 const TODAY_MS = 1_800_000_000_000;
 /** The margin that is added to `--above`, for entries that clients may have seen after the last known fencing token. */
@@ -35,4 +35,14 @@ test('`lockd recover --above` chooses the first log index if the clock, in micro
   expect(firstIndex({ ...known, sourceIndex, above: sourceIndex + 10 })).toEqual({ index: sourceIndex + 10 + MARGIN });
   expect(firstIndex({ ...known, sourceIndex, above: sourceIndex - MARGIN })).toEqual({ problem: expect.any(String) });
   expect(firstIndex({ ...known, above: Number.MAX_SAFE_INTEGER })).toEqual({ problem: expect.any(String) });
+});
+
+test.each([
+  ['is right', TODAY_MS, TODAY_MS * 1000 - 1, TODAY_MS * 1000],
+  ['is behind the log', TODAY_MS, TODAY_MS * 1000, undefined],
+  ['is in 1970', 5000, TODAY_MS * 1000, undefined],
+  ['is in 2090', Date.UTC(2090, 0), TODAY_MS * 1000, undefined],
+  ['is right, and the log began at 1', TODAY_MS, 5000, undefined],
+])('the index of an only member at its start, if the clock %s', (_, wallMs, lastIndex, expected) => {
+  expect(indexAtStart(wallMs, lastIndex)).toBe(expected);
 });

@@ -56,6 +56,8 @@ const commands = {
     isWorking = false;
     return working;
   },
+  onceOrError: (name) =>
+    locks.once(name, { key: name, keep: '1h', wait: '5s' }, () => {}).catch(({ message }) => message),
   async lose(name) {
     await locks.keyed.acquire(name, { lease: '1s' });
     await locks.withLock(name, () => {});

@@ -35,6 +35,11 @@ async function run<Result>(
   return result;
 }
 
+/** The number of log indexes that the starts of the node have skipped. */
+function skippedBy({ service }: Host): number {
+  return service?.driver.gaps().size ?? Number.NaN;
+}
+
 async function isFree(locks: LockClient): Promise<boolean> {
   const lock = await locks.tryLock('job');
   await lock?.release();
@@ -147,8 +152,8 @@ describe('downtime between scripts on one machine', () => {
     const machine = new SimulatedMachine(1);
     const lock = await run(machine, (locks) => locks.keyed.acquire('job', { lease: '10h' }));
     await machine.pass(24 * HOUR_MS);
-    const next = await run(machine, (locks) => locks.keyed.acquire('job', { lease: '10h', wait: 0 }));
-    expect(next.token - lock.token).toBeLessThan(30);
+    const { host, result } = await start(machine, (locks) => locks.keyed.acquire('job', { lease: '10h', wait: 0 }));
+    expect(result.token - lock.token - skippedBy(host)).toBeLessThan(30);
   });
 
   test('a restarted single node writes no log entries to account for its downtime if every stored once() key expired while it was down', async () => {
@@ -163,7 +168,8 @@ describe('downtime between scripts on one machine', () => {
     };
     const first = await run(machine, job);
     await machine.pass(30 * 24 * HOUR_MS);
-    expect((await run(machine, job)) - first).toSatisfy((entries: number) => entries > 0 && entries < 30);
+    const { host, result } = await start(machine, job);
+    expect(result - first - skippedBy(host)).toSatisfy((entries: number) => entries > 0 && entries < 30);
   });
 
   test.each([

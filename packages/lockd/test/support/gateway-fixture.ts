@@ -107,6 +107,7 @@ export class FixtureNode {
       status: () => this.status(),
       condition: () => fixture.condition,
       clusterId: () => (fixture.isFounded ? fixture.clusterId : undefined),
+      gaps: (): number[] => [],
       succession: () => (fixture.isFounded ? fixture.succession : undefined),
     };
     const common = {

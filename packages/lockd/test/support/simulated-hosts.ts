@@ -44,7 +44,7 @@ export function simulatedHosts(seed: string) {
         onFatal: (reason) => time.fail(new Error(reason)),
         ...environment,
       },
-      Date.UTC(2027, 0),
+      Date.UTC(2027, 0) + Math.floor(time.nowUs / 1000),
     );
     time.touch();
     await time.pass(10);

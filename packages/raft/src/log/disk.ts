@@ -26,6 +26,8 @@ export interface Disk {
   writeFile(name: string, bytes: Uint8Array): Promise<void>;
   /** Removes the file if it exists. The removal is durable at some later time. */
   removeFile(name: string): Promise<void>;
+  /** Renames a file, and replaces any of the new name. The change is durable at some later time. */
+  renameFile(from: string, to: string): Promise<void>;
   /** Names of all files, without the database's own. */
   listFiles(): Promise<readonly string[]>;
 
@@ -36,8 +38,11 @@ export interface Disk {
   identify?(name: string): Promise<string | undefined>;
   /** Opens a file made by `writeFile`, to write in place. */
   openSlots(name: string): Promise<SlotFile>;
-  /** Creates a file that is not visible under its name before `commit`. */
-  createStream(name: string): Promise<FileSink>;
+  /**
+   * Creates a file that is not visible under its name before `commit`. With `over`, it uses up that existing file, and
+   * writes only the pages that differ from it.
+   */
+  createStream(name: string, over?: string): Promise<FileSink>;
   /** Opens a file for reading. It stays readable if it is deleted later. Returns undefined if it does not exist. */
   openStream(name: string): Promise<FileSource | undefined>;
 

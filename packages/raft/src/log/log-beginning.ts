@@ -56,26 +56,29 @@ export async function writeBeginning(
     registry.recoverFrom({ source, firstIndex: index }, founder, instanceId);
   const snapshot = { index, term, configuration };
   const hardState = { term, votedFor: undefined, commitIndex: index };
-  await replaceLog(storage, snapshot, registry, state);
+  await replaceLog(() => storage.createSnapshot(snapshot), registry.preamble(), state);
   await storage.persist({ write: 0, hardState, runs: [], term, lastIndex: index });
   await storage.rememberClusterId(clusterId);
   return { snapshot, hardState };
 }
 
-/** Replaces the whole log by a snapshot of this state, atomically and durably. Resolves to the snapshot's size. */
+/**
+ * Replaces the whole log by a snapshot of this state, atomically and durably. Awaits `pause` for each empty chunk.
+ * Resolves to the snapshot's size.
+ */
 export async function replaceLog(
-  storage: LogStorage,
-  metadata: SnapshotMetadata,
-  registry: Registry,
+  createSnapshot: () => Promise<SnapshotSink>,
+  preamble: Uint8Array,
   state: SnapshotReader,
+  pause?: () => Promise<void>,
 ): Promise<number> {
   let sink: SnapshotSink | undefined;
   let byteLength = 0;
   try {
-    sink = await storage.createSnapshot(metadata);
-    for (let chunk: Uint8Array | undefined = registry.preamble(); chunk !== undefined; chunk = state.next()) {
+    sink = await createSnapshot();
+    for (let chunk: Uint8Array | undefined = preamble; chunk !== undefined; chunk = state.next()) {
       byteLength += chunk.length;
-      await sink.write(chunk);
+      await (chunk.length > 0 ? sink.write(chunk) : pause?.());
     }
   } catch (error) {
     // On a full disk, the partial file would take the room that a restart waits for.

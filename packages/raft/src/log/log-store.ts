@@ -9,6 +9,7 @@ import type { PersistDuty } from '../core/ready.ts';
 import { bootstrapState } from '../members/founding.ts';
 import { Registry } from '../members/registry.ts';
 import type { Clock } from '../node/clock.ts';
+import type { SnapshotOptions } from '../node/state-machine.ts';
 import type { BlockList } from './block-list.ts';
 import { ContentHash } from './digest.ts';
 import type { DatabaseOperation, Disk, FileSink, FileSource, LogDatabase } from './disk.ts';
@@ -28,6 +29,7 @@ import {
   openDirectory,
   readQuarantine,
   rememberDamage,
+  SPARE_SNAPSHOT,
   snapshotFileName,
   writeQuarantine,
 } from './recovery.ts';
@@ -67,6 +69,7 @@ interface OpenStore {
   /** File system id of the marker file, used to detect a copied directory. Undefined if the system provides none. */
   readonly place: string | undefined;
   snapshot: NamedSnapshot | undefined;
+  hasSpare: boolean;
 }
 
 /**
@@ -139,7 +142,8 @@ export class LogStore implements LogStorage {
       // Persist this start's id before any peer sees it. Also bring the marker file up to date with the recovered log.
       marker.claim(list.lastIndex, list.lastTerm, hardState);
       await marker.flush();
-      const open: OpenStore = { database, marker, list, incarnation, instanceId, format, place, snapshot };
+      const hasSpare = files.includes(SPARE_SNAPSHOT);
+      const open: OpenStore = { database, marker, list, incarnation, instanceId, format, place, snapshot, hasSpare };
       for (const run of runs) this.#formats.write(run);
       // A directory that is marked as format 1 may have an entry of a newer data format. Update the identity file
       // now.
@@ -236,13 +240,17 @@ export class LogStore implements LogStorage {
       await this.#reclaim(this.#compactedTo);
   }
 
-  async createSnapshot(metadata: SnapshotMetadata): Promise<SnapshotSink> {
-    const { incarnation } = this.#opened();
+  async createSnapshot(metadata: SnapshotMetadata, { isInPlace = false }: SnapshotOptions = {}): Promise<SnapshotSink> {
+    const open = this.#opened();
+    const { incarnation, hasSpare } = open;
+    open.hasSpare = false;
     this.#snapshotAttempts += 1;
     const name = snapshotFileName(metadata.index, metadata.term, incarnation, this.#snapshotAttempts);
-    const file = await this.#disk.createStream(name);
+    // The directory never needs room for more than two snapshots.
+    if (hasSpare && !isInPlace) await this.#disk.removeFile(SPARE_SNAPSHOT);
+    const file = await this.#disk.createStream(name, hasSpare && isInPlace ? SPARE_SNAPSHOT : undefined);
     return new StoredSnapshotSink(file, (byteLength, contentHash, replaceLog) =>
-      this.#nameSnapshot({ metadata, file: name, byteLength, contentHash }, replaceLog),
+      this.#nameSnapshot({ metadata, file: name, byteLength, contentHash }, replaceLog, isInPlace),
     );
   }
 
@@ -318,7 +326,7 @@ export class LogStore implements LogStorage {
     open.format = format;
   }
 
-  async #nameSnapshot(next: NamedSnapshot, replaceLog: boolean): Promise<void> {
+  async #nameSnapshot(next: NamedSnapshot, replaceLog: boolean, keepsSpare: boolean): Promise<void> {
     const previous = await this.#change('naming the snapshot', async (open) => {
       const { database, marker, list, snapshot } = open;
       const { index, term } = next.metadata;
@@ -344,8 +352,15 @@ export class LogStore implements LogStorage {
       }
       return snapshot;
     });
-    // Delete the previous snapshot's file, which is now unreferenced. If that fails, the next start deletes it.
-    if (previous !== undefined) await this.#disk.removeFile(previous.file).catch(() => undefined);
+    // The previous snapshot's file is now unreferenced. If this fails, the next start deletes it.
+    if (previous === undefined) return;
+    await (keepsSpare ? this.#keepAsSpare(previous) : this.#disk.removeFile(previous.file)).catch(() => undefined);
+  }
+
+  async #keepAsSpare({ file }: NamedSnapshot): Promise<void> {
+    const open = this.#opened();
+    await this.#disk.renameFile(file, SPARE_SNAPSHOT);
+    open.hasSpare = true;
   }
 
   /** Returns the data format that a received snapshot needs, from the member registry at the start of its file. */

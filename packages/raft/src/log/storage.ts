@@ -4,6 +4,7 @@ import type { LogIndex, Term } from '../core/ids.ts';
 import type { LogPoint } from '../core/log.ts';
 import type { SnapshotMetadata } from '../core/message.ts';
 import type { HardState, PersistDuty } from '../core/ready.ts';
+import type { SnapshotOptions } from '../node/state-machine.ts';
 
 /** Why a data directory must not be used. A node with such a directory neither votes nor acknowledges entries. */
 export interface Damage {
@@ -76,8 +77,11 @@ export interface LogStorage {
   pointBefore?(index: LogIndex, records: number): LogPoint | undefined;
   /** Deletes the records whose entries are all at or before `index`. Safety does not depend on when this completes. */
   compact(index: LogIndex, term: Term): Promise<void>;
-  /** Starts writing a snapshot: either one of this node's state machine, or one received from the leader. */
-  createSnapshot(metadata: SnapshotMetadata): Promise<SnapshotSink>;
+  /**
+   * Starts writing a snapshot: either one of this node's state machine, or one received from the leader. With
+   * `isInPlace`, it overwrites the snapshot before the newest one, and keeps the newest one for the next such call.
+   */
+  createSnapshot(metadata: SnapshotMetadata, options?: SnapshotOptions): Promise<SnapshotSink>;
   /** Opens the newest snapshot for reading. Resolves to undefined if there is none. */
   openSnapshot(): Promise<SnapshotSource | undefined>;
   /** Caches the cluster ID for the next start. Durable with the next write at the latest. The log is authoritative. */

@@ -66,6 +66,7 @@ export class CopyDetector {
   #awaitsCheck = false;
   /** Set while a cleared only voter raises its index: the index that it has chosen, or why it cannot choose one. */
   #raise: Partial<{ readonly index: number; readonly problem: string }> | undefined;
+  #isRoutine = false;
   #finding: CopyFinding | undefined;
   #why: string | undefined;
   #isApart = false;
@@ -96,6 +97,11 @@ export class CopyDetector {
   /** Whether this node is the only voter, and has been cleared, but its index is not raised yet. */
   get awaitsRaise(): boolean {
     return this.#raise !== undefined;
+  }
+
+  /** Whether the last raise is that of an only member's start, without any sign of a copy. */
+  get isRoutine(): boolean {
+    return this.#isRoutine;
   }
 
   get isOutdated(): boolean {
@@ -144,6 +150,7 @@ export class CopyDetector {
     this.#why = why;
     this.#awaitsCheck = false;
     this.#raise = undefined;
+    this.#isRoutine = false;
     this.#finding = undefined;
     this.#isApart = isApart;
     this.#isProven = false;
@@ -152,6 +159,12 @@ export class CopyDetector {
     this.#answers.clear();
     this.#objection = undefined;
     this.#agreedSinceMs = undefined;
+  }
+
+  /** Keeps an only member from campaigning until `onRaise` has an index that it has applied. */
+  beginRoutineRaise(): void {
+    this.#raise = {};
+    this.#isRoutine = true;
   }
 
   end(): void {

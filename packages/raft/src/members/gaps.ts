@@ -1,22 +1,19 @@
 /** The indexes between two neighboring entries of a log, which exclude both. */
 export type Gap = readonly [before: number, after: number];
 
-/** Older gaps are forgotten. On a file system with unstable inode numbers, every start adds one. */
+/** Older gaps are forgotten. Every start of an only member adds one. */
 const GAPS_MAX = 1000;
 
 /**
- * The indexes that a log has skipped when its only voter started from a copy. Another log that has one of them
- * continues the original, and so differs from this one.
+ * The indexes that a log has skipped at a start. Another log, or a client, that has one of them knows a state that this
+ * log lacks.
  *
- * An only voter that starts from a copied directory cannot know which indexes the original has used since. So it
- * commits and applies its whole log, and then replaces the log by a snapshot of that same state, at the index of the
- * current time in microseconds (`Lifecycle.raiseIndex`). Sessions, locks and records stay, so a false alarm, as on a
- * file system with unstable inode numbers, costs only a snapshot. The directory stays marked as a copy until that
- * snapshot is durable.
+ * An only voter that starts from a copied directory cannot know which indexes the original has used since, and an only
+ * member cannot know whether its disk was rolled back. So it commits and applies its whole log, and then replaces the
+ * log by a snapshot of that same state, at a later index (`Lifecycle.raiseIndex`). The state machine keeps its state.
  *
  * The snapshot's registry lists the skipped ranges as `gaps`. Raft compares logs only by index and term, and would take
- * a learner's entries in a gap for part of the snapshot. So a node stops if its log and its leader's differ in that
- * way. The last release ignores the list.
+ * a learner's entries in a gap for part of the snapshot. So a node stops if its log and its leader's differ in that way.
  */
 export class Gaps {
   /** Ascending. */

@@ -14,7 +14,7 @@ export interface StateMachine {
    */
   readonly unreadable?: string | undefined;
   /** Starts a snapshot of the current state. The caller reads it chunk by chunk, and may call `apply` in between. */
-  beginSnapshot(): SnapshotReader;
+  beginSnapshot(options?: SnapshotOptions): SnapshotReader;
   /** Starts replacing the whole state with a snapshot. The caller writes the snapshot's chunks in order. */
   beginRestore(): SnapshotWriter;
   /**
@@ -24,9 +24,18 @@ export interface StateMachine {
   reset?(): void;
 }
 
+export interface SnapshotOptions {
+  /**
+   * Whether the snapshot overwrites an earlier one, of which only the pages that differ are written. A state machine
+   * can save writes if it keeps unchanged content at its offset in the snapshot that it has restored. Default false.
+   */
+  readonly isInPlace?: boolean;
+}
+
 export interface SnapshotReader {
   /**
    * Returns the next chunk, or undefined at the end. Keep a chunk below about 256 KiB and a few milliseconds of work.
+   * In an in-place snapshot, an empty chunk yields to the event loop.
    */
   next(): Uint8Array | undefined;
   /** Abandons the snapshot. `next` is not called again, so any state that was copied for it can be freed. */

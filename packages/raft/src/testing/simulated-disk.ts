@@ -280,6 +280,13 @@ export class SimulatedDisk {
     this.#pendingFiles.set(name, undefined);
   }
 
+  renameFile(from: string, to: string): void {
+    const bytes = this.file(from);
+    if (bytes === undefined) throw new StorageError('STORAGE_IO', `simulated: ${from} does not exist`);
+    this.#pendingFiles.set(to, bytes);
+    this.removeFile(from);
+  }
+
   async writeSlot(name: string, offset: number, bytes: Uint8Array): Promise<void> {
     const write = { name, offset, bytes: new Uint8Array(bytes) };
     // Drop an earlier failed write at the same offset, so that a crash cannot bring it back over this write.
@@ -385,6 +392,10 @@ class Mount implements Disk {
     return this.#guard(() => this.#disk.removeFile(name));
   }
 
+  async renameFile(from: string, to: string): Promise<void> {
+    return this.#guard(() => this.#disk.renameFile(from, to));
+  }
+
   async listFiles(): Promise<readonly string[]> {
     return this.#guard(() => this.#disk.fileNames());
   }
@@ -400,8 +411,8 @@ class Mount implements Disk {
     }));
   }
 
-  async createStream(name: string): Promise<FileSink> {
-    await this.#disk.freeThread();
+  async createStream(name: string, over?: string): Promise<FileSink> {
+    await (over === undefined ? this.#disk.freeThread() : this.removeFile(over));
     const chunks: Uint8Array[] = [];
     return {
       write: (bytes) =>

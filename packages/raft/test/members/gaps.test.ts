@@ -1,5 +1,8 @@
-import { expect, test } from 'vitest';
-import { nodeId } from '../../src/core/ids.ts';
+import { describe, expect, test } from 'vitest';
+import { logIndex, nodeId, term } from '../../src/core/ids.ts';
+import { NO_MEMBERS } from '../../src/core/membership.ts';
+import { LogStore } from '../../src/log/log-store.ts';
+import { bootstrapState } from '../../src/members/founding.ts';
 import { Gaps } from '../../src/members/gaps.ts';
 import type { DriverOptions } from '../../src/node/driver-options.ts';
 import { SimulatedDisk } from '../../src/testing/simulated-disk.ts';
@@ -105,4 +108,83 @@ test('a learner that has followed the original into the gap stops instead of tak
   await expectRaised(cluster);
   await cluster.clock.advance(5000);
   expect(learner.driver.conditionReason()).toMatch(/older copy of the only voter/);
+});
+
+describe('an only member with `indexAtStart`', () => {
+  const options = { indexAtStart: (lastIndex: number) => lastIndex + ABOVE };
+
+  test.each(['kill', 'losePower'] as const)(
+    'skips indexes at every start, also if it is cut short (%s)',
+    async (how) => {
+      for (let ms = 0; ms < 60; ms += 2) {
+        const cluster = new Cluster({ initialCluster: [nodeId('n1')], ...options }, { seed: ms, syncDelayMs: () => 3 });
+        const indexes: number[] = [];
+        for (const text of ['a', 'b', 'c', 'd']) {
+          await cluster.start('n1');
+          await cluster.clock.advance(ms);
+          cluster.end('n1', how);
+          await cluster.start('n1');
+          const leader = await cluster.leader();
+          propose(leader, text);
+          await cluster.clock.advance(100);
+          expect(leader.machine.texts).toEqual(['a', 'b', 'c', 'd'].slice(0, indexes.length + 1));
+          expect(leader.machine.commands.at(-1)!.index).toBeGreaterThan((indexes.at(-1) ?? -ABOVE) + ABOVE);
+          indexes.push(leader.machine.commands.at(-1)!.index);
+          cluster.end('n1', how);
+        }
+      }
+    },
+  );
+
+  test('reports no condition meanwhile, and does not campaign although the snapshot is slow', async () => {
+    const { cluster } = await copied(options);
+    await cluster.start('n1');
+    const { disk, node } = cluster.members.get('n1')!;
+    disk.holdSyncs();
+    await cluster.clock.advance(5000);
+    expect([node!.driver.condition(), node!.driver.status().role]).toEqual(['serving', 'follower']);
+    disk.releaseSyncs();
+    await expectRaised(cluster);
+  });
+
+  test('continues at the end of its log if no index is chosen', async () => {
+    const { cluster } = await copied({ indexAtStart: () => undefined });
+    await cluster.start('n1');
+    expect((await cluster.leader(100)).driver.gaps().list).toEqual([]);
+  });
+
+  test('skips nothing while it has a learner, and again once that is removed', async () => {
+    const cluster = new Cluster({ initialCluster: [nodeId('n1')], ...options });
+    await cluster.start('n1');
+    const counts: number[] = [];
+    for (const type of ['add-learner', 'remove'] as const) {
+      (await cluster.leader()).driver.proposeConfiguration([{ type, node: nodeId('n2') }]);
+      await cluster.clock.advance(100);
+      cluster.end('n1', 'losePower');
+      await cluster.start('n1');
+      counts.push((await cluster.leader()).driver.gaps().list.length);
+    }
+    expect(counts).toEqual([0, 1]);
+  });
+
+  test("skips nothing if it is the founder's successor, and has only the beginning of the founder's log", async () => {
+    const cluster = new Cluster({ initialCluster: [], ...options });
+    const storage = new LogStore(cluster.members.get('n1')!.disk.mount(), cluster.clock, {
+      newInstanceId: () => 'new',
+    });
+    await storage.recover();
+    const { run, hardState } = bootstrapState({ ...NO_MEMBERS, voters: [nodeId('n1')] });
+    const admission = { index: logIndex(50), term: term(3) };
+    await storage.persist({
+      write: 0,
+      hardState: { ...hardState, admission },
+      runs: [run],
+      term: run.term,
+      lastIndex: run.lastIndex,
+    });
+    await storage.close();
+    await cluster.start('n1');
+    await cluster.clock.advance(5000);
+    expect(cluster.nodes[0]!.driver.status()).toMatchObject({ role: 'follower', lastIndex: 1 });
+  });
 });

@@ -20,6 +20,7 @@ import { WebSocketServer } from 'ws';
 import { refusePlatform, replicaWarnings } from '../../../../src/embed/app-thread/one-machine/local-checks.ts';
 import { parseOptions } from '../../../../src/embed/app-thread/options.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../../../src/index.ts';
+import { diskSnapshotOf } from '../../../support/disk-snapshot.ts';
 import { builtPackage, PACKAGE } from '../../../support/embedded.ts';
 import { including } from '../../helpers.ts';
 
@@ -83,6 +84,21 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     (await embed()).schedule('report', '* * * * * *', ({ scheduledAt }) => ticks.push(scheduledAt));
     await until('two more runs', () => ticks.length > 2);
     expect(ticks.slice(0, 3).map((tick) => tick.getTime() === ticks[0]?.getTime())).toEqual([true, true, false]);
+  });
+
+  test('after the rollback of a disk snapshot, a running process refuses the node, and a new one gets higher fencing tokens', async () => {
+    await (await embed()).close();
+    const rollBack = diskSnapshotOf(options.dataDir);
+    const host = await embed();
+    const worker = await startWorker();
+    expect(await worker.call('once', 'payout')).toBe(true);
+    const token = await worker.call<number>('cycle', 'seat');
+    worker.child.kill('SIGSTOP');
+    await host.close();
+    rollBack();
+    worker.child.kill('SIGCONT');
+    expect(await worker.call('onceOrError', 'payout')).toContain('A data directory was restored or copied');
+    expect(await (await embed()).withLock('seat', (lock) => lock.token)).toBeGreaterThan(token);
   });
 
   test("with peers: 'this-machine', one process runs the node, and the others keep their locks when it exits or is killed", async () => {
