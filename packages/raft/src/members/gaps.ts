@@ -29,7 +29,8 @@ export class Gaps {
   }
 
   includes(index: number): boolean {
-    return index < (this.list.findLast(([before]) => before < index)?.[1] ?? 0);
+    // Every new client asks for 0, which would otherwise visit the whole list.
+    return index > 0 && index < (this.list.findLast(([before]) => before < index)?.[1] ?? 0);
   }
 
   with(gap: Gap): Gaps {
