@@ -3,20 +3,21 @@
  * can raise its index at every start without writing the whole table. It is an ordinary snapshot to every reader,
  * because records may come in any order, and a block may be empty.
  *
- * The records are sorted by age, so that new and expired ones lie together. A block ends after each record with a
- * certain hash, so a changed record changes only its own block. Unchanged blocks keep their offsets, the others fill the
- * holes between them or go to the end, and empty blocks pad what is left.
+ * The records are grouped by age, so that new and expired ones lie together. A group ends at each age with a certain
+ * hash, so a changed record changes only the block of its own group. Unchanged blocks keep their offsets, the others
+ * fill the holes between them or go to the end, and empty blocks pad what is left.
  */
 import { crc32 } from 'node:zlib';
 import type { SnapshotReader } from '@lockd/raft/node';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { BLOCK_HEADER_BYTES, encodeBlock, SNAPSHOT_NAME, TRAILER, weightOf } from '../lock-table/snapshot/format.ts';
 import type { FrozenState } from '../lock-table/snapshot/frozen-state.ts';
-import { sortedInSteps } from '../lock-table/snapshot/sorted-in-steps.ts';
 import { FIELD, KIND, RECORD, type StateRecord } from '../lock-table/state/records.ts';
 
-const AVERAGE_BLOCK_RECORDS = 32;
-/** A block also ends after about this many bytes. */
+const AVERAGE_GROUP_RECORDS = 32;
+/** 2^32 divided by the golden ratio, as the factor of a multiplicative hash. */
+const SPREAD = 0x9e3779b1;
+/** A group of more than about this many bytes becomes several blocks. */
 const BLOCK_BYTES = 64 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 /** A step handles about one block's worth of records. */
@@ -76,8 +77,8 @@ type Pieces = (Buffer | number)[];
 
 function* chunksOf(frozen: FrozenState, level: number, earlier: SnapshotLayout): Generator<Uint8Array, undefined> {
   const header = padded([[SNAPSHOT_NAME, level]]);
-  const records = yield* withPauses(recordsByAge(frozen));
-  const blocks = yield* withPauses(encode(records));
+  const contents = yield* withPauses(contentsOf(frozen));
+  const blocks = yield* withPauses(encode(contents));
   const pieces = yield* withPauses(arrange(blocks, earlier, header.length));
   let chunk: Buffer[] = [];
   let chunkBytes = 0;
@@ -89,7 +90,7 @@ function* chunksOf(frozen: FrozenState, level: number, earlier: SnapshotLayout):
     yield Buffer.concat(chunk);
     [chunk, chunkBytes] = [[], 0];
   }
-  yield Buffer.concat([...chunk, encodeBlock([[TRAILER, records.length]])]);
+  yield Buffer.concat([...chunk, encodeBlock([[TRAILER, contents.records.length]])]);
 }
 
 function* withPauses<Result>(steps: Generator<void, Result, void>): Generator<Uint8Array, Result, void> {
@@ -100,37 +101,62 @@ function* withPauses<Result>(steps: Generator<void, Result, void>): Generator<Ui
   }
 }
 
-function* recordsByAge(frozen: FrozenState): Generator<void, StateRecord[], void> {
+/** The records of a table, and the age of each. */
+interface Contents {
+  readonly records: readonly StateRecord[];
+  readonly ages: readonly number[];
+}
+
+function* contentsOf(frozen: FrozenState): Generator<void, Contents, void> {
   const records: StateRecord[] = [];
+  const ages: number[] = [];
   for (let step = 1; !frozen.isDone; step++) {
-    if (step % AVERAGE_BLOCK_RECORDS === 0) yield;
+    if (step % AVERAGE_GROUP_RECORDS === 0) yield;
     const record = frozen.next();
-    if (record !== undefined) records.push(record);
+    if (record === undefined) continue;
+    const age = record[AGE_FIELDS.get(record[KIND]) ?? 1];
+    records.push(record);
+    ages.push(typeof age === 'number' ? age : 0);
   }
   frozen.close();
-  return yield* sortedInSteps(records, (a, b) => ageOf(a) - ageOf(b));
+  return { records, ages };
 }
 
-function ageOf(record: StateRecord): number {
-  const age = record[AGE_FIELDS.get(record[KIND]) ?? 1];
-  return typeof age === 'number' ? age : 0;
+/** Returns the positions of each group's records, oldest group first. Sorting all records takes several times longer. */
+function* groupsOf(ages: readonly number[]): Generator<void, number[][], void> {
+  const ends = Float64Array.from(ages.filter(endsGroup)).sort();
+  const groups = Array.from({ length: ends.length + 1 }, (): number[] => []);
+  for (let position = 0; position < ages.length; position++) {
+    if (position % AVERAGE_GROUP_RECORDS === 0) yield;
+    let low = 0;
+    for (let high = ends.length; low < high;) {
+      const middle = (low + high) >>> 1;
+      if ((ends[middle] as number) < (ages[position] as number)) low = middle + 1;
+      else high = middle;
+    }
+    groups[low]?.push(position);
+  }
+  return groups;
 }
 
-function* encode(records: readonly StateRecord[]): Generator<void, Buffer[], void> {
+function endsGroup(age: number): boolean {
+  return Math.imul(age, SPREAD) >>> 0 < 2 ** 32 / AVERAGE_GROUP_RECORDS;
+}
+
+function* encode({ records, ages }: Contents): Generator<void, Buffer[], void> {
   const blocks: Buffer[] = [];
-  let [from, to, weight] = [0, 0, 0];
-  for (const record of records) {
-    weight += weightOf(record);
-    if (++to < records.length && weight < BLOCK_BYTES && !endsBlock(record)) continue;
-    yield void blocks.push(padded(records.slice(from, to)));
-    [from, weight] = [to, 0];
+  for (const group of yield* groupsOf(ages)) {
+    let [block, weight]: [StateRecord[], number] = [[], 0];
+    for (const position of group.sort((a, b) => (ages[a] as number) - (ages[b] as number))) {
+      const record = records[position] as StateRecord;
+      block.push(record);
+      weight += weightOf(record);
+      if (weight < BLOCK_BYTES && position !== group.at(-1)) continue;
+      yield void blocks.push(padded(block));
+      [block, weight] = [[], 0];
+    }
   }
   return blocks;
-}
-
-/** The first two fields tell the records of one kind apart. */
-function endsBlock([, first, second]: StateRecord): boolean {
-  return crc32(`${String(first)} ${String(second)}`) % AVERAGE_BLOCK_RECORDS === 0;
 }
 
 /** Returns what follows the header, which ends at `offset`. */

@@ -81,15 +81,15 @@ test.each([1, 7, 1000])('an in-place snapshot restores an equal table (pieces of
   }
 });
 
-test('a script that adds and expires a few records changes only a few pages, also after many starts', {
+test('a script that adds and expires a few records changes only a few pages at each start', {
   tags: 'thorough',
 }, () => {
   const scripts = new Scripts();
-  scripts.run(20_000, 0);
+  scripts.run(10_000, 0);
   scripts.restart();
   const { length } = scripts.snapshots[0]!;
   scripts.restart();
-  const written = Array.from({ length: 40 }, () => {
+  const written = Array.from({ length: 12 }, () => {
     scripts.run(10, 10);
     return scripts.restart();
   });

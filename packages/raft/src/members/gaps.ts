@@ -13,7 +13,7 @@ const GAPS_MAX = 1000;
  * log by a snapshot of that same state, at a later index (`Lifecycle.raiseIndex`). The state machine keeps its state.
  *
  * The snapshot's registry lists the skipped ranges as `gaps`. Raft compares logs only by index and term, and would take
- * a learner's entries in a gap for part of the snapshot. So a node stops if its log and its leader's differ in that way.
+ * a learner's entries in a gap for part of the snapshot. So a node stops if its log and its leader's differ so.
  */
 export class Gaps {
   /** Ascending. */
