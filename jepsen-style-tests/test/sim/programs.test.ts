@@ -1,4 +1,4 @@
-import type { Each, Limiter, Tick } from '@lockd/client';
+import type { Each, Limiter, LockClient, Tick } from '@lockd/client';
 import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import { HANG_MS, sampleSize } from '@lockd/testkit';
 import { LockTable, TableState, TestCluster } from 'lockd/service';
@@ -388,5 +388,70 @@ describe('a limiter', () => {
       return client;
     });
     await expect(runProgram(faulty)).rejects.toMatchObject({ promise: 'limits of limiters' });
+  });
+});
+
+describe('a spread', () => {
+  const run = (changes: object, faults: Program['faults'] = []) => {
+    const step = { call: 'spread', peers: 1, trouble: 'none', afterMs: 2000, troubleMs: 3000, stopMs: 0, ...changes };
+    return runProgram({ ...program(10, [0, step], [0, { call: 'sleep', ms: 0 }]), faults });
+  };
+
+  test.each<[string, Program['faults'][number]['fault']]>([
+    ['items fail', 'quorum lost'],
+    ['items hang', 'client cut off'],
+    ['list hangs', 'leader dies'],
+  ])('settles after the trouble "%s" and the fault "%s"', { tags: 'thorough' }, async (trouble, fault) => {
+    const faults = [{ fault, client: 1, afterMs: 1000, forMs: 10_000 }];
+    await expect(run({ trouble, list: [2, 6, 7], options: { lease: 3000 } }, faults)).resolves.toBeUndefined();
+  });
+
+  test.each<[what: string, promise: string, changes: object, plant: (client: LockClient) => unknown]>([
+    [
+      'misses the requests of other members',
+      'a spread settles',
+      { trouble: 'items fail', troubleMs: 25_000 },
+      (client) => {
+        const list = client.list.bind(client);
+        vi.spyOn(client, 'list').mockImplementation(async (...args) =>
+          (await list(...args)).map((row) => ({ ...row, waiters: [] })),
+        );
+      },
+    ],
+    [
+      'misses that a member has left',
+      'a spread settles',
+      { trouble: 'stop', afterMs: 40_000 },
+      (client) => {
+        const watch = client.watch.bind(client);
+        vi.spyOn(client, 'watch').mockImplementation(async function* (...args) {
+          let most = 0;
+          for await (const state of watch(...args)) {
+            const count = new Set(state.holders.map(({ session }) => session)).size;
+            if (count >= most) yield state;
+            most = Math.max(most, count);
+          }
+        });
+      },
+    ],
+    [
+      'gives each instance its own locks',
+      'an item has one owner',
+      {},
+      (client) => {
+        const spread = client.spread.bind(client);
+        vi.spyOn(client, 'spread').mockImplementation((name, ...rest) => spread(`${name} ${client.session}`, ...rest));
+      },
+    ],
+  ])('that %s violates "%s"', { tags: 'thorough' }, async (_, promise, changes, plant) => {
+    // oxlint-disable-next-line typescript/unbound-method -- it is applied to the cluster below
+    const { connect } = TestCluster.prototype;
+    vi.spyOn(TestCluster.prototype, 'connect').mockImplementation(async function (this: TestCluster, options) {
+      const client = await connect.call(this, options);
+      // The runner's own client has no options.
+      if (options !== undefined) plant(client);
+      return client;
+    });
+    await expect(run(changes)).rejects.toMatchObject({ promise });
   });
 });

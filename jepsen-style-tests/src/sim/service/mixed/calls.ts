@@ -28,6 +28,7 @@ import {
   THROWN,
   withSignal,
 } from './scope.ts';
+import { SPREAD_ARGS, spreadItems } from './spread-items.ts';
 
 export interface Call<Args extends OPTIONS.Table = OPTIONS.Table, Options extends OPTIONS.Table = OPTIONS.Table> {
   /** How often the generator picks this call, relative to the other calls. */
@@ -285,6 +286,7 @@ const LOCKS = {
     body: 'locked',
     run: (scope, step) => elect(scope, step),
   }),
+  spread: call({ weight: 1, args: SPREAD_ARGS, options: OPTIONS.SPREAD, run: spreadItems }),
   limited: call({ weight: 2, args: LIMITED_ARGS, options: OPTIONS.LIMITED, run: limitedCalls }),
   checkout: call({ weight: 2, args: CHECKOUT_ARGS, options: OPTIONS.WAIT, run: checkout }),
   /** The part of `checkout` that runs on another client. */

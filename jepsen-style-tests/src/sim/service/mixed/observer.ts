@@ -21,6 +21,7 @@
  *   list.
  * - The signal of a function that has thrown reads as aborted, and `close()` takes no lock from its holder within half
  *   of `releaseTimeout`.
+ * - An item of a spread has one owner. Once all troubles have ended, exactly the listed items run, in equal shares.
  * - Every wait settles in time, and a short one reports no outage of a healthy cluster. Every error has a cause in the
  *   program, and that of a request names its lock.
  * - A client reports to the nodes only locks that it has lost, with their true cause.

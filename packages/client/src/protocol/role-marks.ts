@@ -1,0 +1,46 @@
+/** How the locks of elections and of `spread` are marked, so that tools can tell them from other locks. */
+
+export const ROLE_METADATA = {
+  /** On the requests of an election's candidates. The value is empty. */
+  candidate: 'lockd.election',
+  /** On the shared lock of a spread's member. The value is a `memberMark`. */
+  member: 'lockd.spread',
+  /** On the lock of a spread's item. The value is an `itemMark`. */
+  item: 'lockd.item',
+} as const;
+
+/** What a member has announced of its list of items. */
+export interface ListSummary {
+  readonly count: number;
+  /** Equal for equal lists. Undefined if the member has seen that another one has read a different list since. */
+  readonly digest: string | undefined;
+}
+
+export function memberMark({ count, digest }: ListSummary): string {
+  return digest === undefined ? `${count}` : `${count}/${digest}`;
+}
+
+/** The inverse of `memberMark`. */
+export function summaryOfMark(mark: string | undefined): ListSummary | undefined {
+  const [, count, digest] = /^(\d+)(?:\/(\w+))?/.exec(mark ?? '') ?? [];
+  return count === undefined ? undefined : { count: Number(count), digest };
+}
+
+export function itemNameOf(spread: string, id: string): string {
+  return `${spread}/${id}`;
+}
+
+/** Counts the segments of the ID. Unlike its length, that number stays the same when a name is escaped. */
+export function itemMark(id: string): string {
+  return `${id.split('/').length}`;
+}
+
+/** The inverse of `itemNameOf`. */
+export function itemOfMark(
+  name: string,
+  mark: string | undefined,
+): { readonly spread: string; readonly id: string } | undefined {
+  const [segments, count] = [name.split('/'), Number(mark)];
+  if (!Number.isInteger(count) || count < 1 || count >= segments.length) return undefined;
+  return { spread: segments.slice(0, -count).join('/'), id: segments.slice(-count).join('/') };
+}
