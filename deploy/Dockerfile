@@ -2,9 +2,7 @@
 FROM node:26-bookworm-slim AS build
 WORKDIR /source
 COPY . .
-# Install the versions in pnpm-lock.yaml, which are the tested ones. npm would ignore that file.
-RUN npx --yes "$(node -p "require('./tools/package.json').packageManager")" install --frozen-lockfile --ignore-scripts \
-  && node deploy/image.mjs /image
+RUN node scripts/prepare.mjs && node deploy/image.mjs /image
 
 FROM node:26-bookworm-slim
 COPY --from=build /image /opt/lockd

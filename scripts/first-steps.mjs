@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { BUILT_LOCKD, reservePorts, Subprocess, waitFor } from '../tools/testkit/index.js';
+import { LOCKD_FROM_SOURCES, reservePorts, Subprocess, waitFor } from '../tools/testkit/index.js';
 import { execute } from './installs/execute.mjs';
 import { root } from './lib/root.mjs';
 import { portable } from './lib/run.mjs';
@@ -41,7 +41,7 @@ async function startCluster(stop) {
   const flags = ['--data-dir', join(project, 'my data'), '--client-port', `${port}`, '--peer-port', `${port + 3}`];
   const options = { cwd: root, detached: process.platform !== 'win32' };
   const npm = new Subprocess(...portable('npm', ['start', '--', ...flags], options));
-  const status = () => execute(process.execPath, [BUILT_LOCKD, 'status', '--endpoints', `127.0.0.1:${port}`]);
+  const status = () => execute(process.execPath, [LOCKD_FROM_SOURCES, 'status', '--endpoints', `127.0.0.1:${port}`]);
   try {
     await untilPrinted(npm, /Press Ctrl-C/);
     assert.match(await status(), /is the leader/);

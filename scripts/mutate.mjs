@@ -4,7 +4,6 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { root } from './lib/root.mjs';
 import { becomeNode, run } from './lib/run.mjs';
-import { build, install } from './lib/setup.mjs';
 
 const VERSION = '9.6.1';
 
@@ -20,7 +19,7 @@ const folder = join(root, '.tsbuild', `stryker-${VERSION}`);
 const installed = join(folder, 'node_modules/@stryker-mutator');
 const stryker = join(installed, 'core/bin/stryker.js');
 mkdirSync(folder, { recursive: true });
-const code = (await install()) || (await build()) || (await installStryker());
+const code = await installStryker();
 if (code !== 0) process.exit(code);
 
 // Without the projects, whose setup would bundle the `lockd` command from the mutated sources.

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { readAddresses } from './lib/addresses.mjs';
 import { readJson, root } from './lib/root.mjs';
 import { run } from './lib/run.mjs';
-import { build, install } from './lib/setup.mjs';
+import { packInto } from './package/archive.mjs';
 
 const addresses = readAddresses('release');
 
@@ -20,9 +20,6 @@ if (!readFileSync(join(root, 'CHANGELOG.md'), 'utf8').includes(`## [${version}]`
   fail(`CHANGELOG.md has no heading "## [${version}]"`);
 
 const commit = git('rev-parse', 'HEAD');
-if (((await install()) || (await build())) !== 0) fail('the build did not pass');
-// Import this late: in a fresh clone, the bundler that it needs exists only after the installation.
-const { packInto } = await import('./package/archive.mjs');
 const dist = join(root, 'dist');
 const archives = join(root, '.tsbuild', 'archives');
 for (const folder of [archives, dist]) rmSync(folder, { recursive: true, force: true });

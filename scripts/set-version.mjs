@@ -1,8 +1,8 @@
 // `npm run set-version -- VERSION`: sets the version in the manifests, the sources, the deploy files and the manual.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { repositoryFiles } from './lib/repository.mjs';
 import { root } from './lib/root.mjs';
-import { install } from './lib/setup.mjs';
 import { isVersion, withVersion } from './lib/version.mjs';
 
 const version = process.argv.slice(2).join(' ').replace(/^v/, '');
@@ -10,10 +10,6 @@ if (!isVersion(version)) {
   process.stderr.write('usage: npm run set-version -- VERSION (such as 1.2.3 or 1.2.3-rc.1)\n');
   process.exit(64);
 }
-const code = await install();
-if (code !== 0) process.exit(code);
-// Imported late, because its dependencies are missing before the first installation.
-const { repositoryFiles } = await import('./lib/repository.mjs');
 for (const path of repositoryFiles()) {
   const text = readFileSync(join(root, path), 'utf8');
   const changed = withVersion(path, text, version);

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { copyFileSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -48,6 +48,10 @@ describe('the linter, run on a package that breaks the rules', () => {
       export const later = sleep(1);
       console.log(later);
     `,
+    'packages/lockd/src/lock-table/node.ts': 'export const pid: unknown = process.pid;',
+    'packages/client/src/api/node.ts': 'export const pid: unknown = process.pid;',
+    'packages/client/src/api/newer.ts': "export const count: unknown = new Map().getOrInsert('a', 0);",
+    'packages/lockd/test/types.ts': "export const count: number = 'one';",
     ...Object.fromEntries(
       spellingsOfTime.map((text, at) => [`packages/lockd/src/time-${at}.ts`, `export const time: unknown = ${text};`]),
     ),
@@ -56,18 +60,15 @@ describe('the linter, run on a package that breaks the rules', () => {
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'lockd-lint-'));
     symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
-    for (const file of ['.oxlintrc.json', '.gitignore', 'tsconfig.base.json']) {
+    for (const file of ['.oxlintrc.json', '.gitignore', ...globSync('tsconfig*.json', { cwd: root })])
       copyFileSync(join(root, file), join(folder, file));
-    }
-    const tsconfig = { extends: './tsconfig.base.json', compilerOptions: { types: ['node'] }, include: ['packages'] };
-    writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(tsconfig));
     for (const [path, text] of Object.entries(broken)) {
       mkdirSync(dirname(join(folder, path)), { recursive: true });
       writeFileSync(join(folder, path), text);
     }
     mkdirSync(join(folder, '.git'));
     const linter = join(root, 'node_modules', '.bin', 'oxlint');
-    const { stdout } = spawnSync(linter, ['--format=json'], { cwd: folder, encoding: 'utf8' });
+    const { stdout } = spawnSync(linter, ['--type-check', '--format=json'], { cwd: folder, encoding: 'utf8' });
     const report = JSON.parse(stdout) as { diagnostics: { code: string; filename: string }[] };
     found = report.diagnostics.map(({ code, filename }) => `${filename}: ${code}`);
   });
@@ -85,6 +86,10 @@ describe('the linter, run on a package that breaks the rules', () => {
     ['a floating promise', 'packages/lockd/src/promises.ts: typescript(no-floating-promises)'],
     ['a promise used as a condition', 'packages/lockd/src/promises.ts: typescript(no-misused-promises)'],
     ['a switch that is not exhaustive', 'packages/lockd/src/promises.ts: typescript(switch-exhaustiveness-check)'],
+    ['a global of Node.js in the lock table', 'packages/lockd/src/lock-table/node.ts: typescript(TS2591)'],
+    ['a global of Node.js in the SDK', 'packages/client/src/api/node.ts: typescript(TS2591)'],
+    ['ES2026 in the SDK', 'packages/client/src/api/newer.ts: typescript(TS2550)'],
+    ['a type error in a test', 'packages/lockd/test/types.ts: typescript(TS2322)'],
   ])('the linter reports a forbidden code pattern (%s)', (_, diagnostic) => {
     expect(found).toContain(diagnostic);
   });

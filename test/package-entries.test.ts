@@ -4,18 +4,6 @@ import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { aliasOf, entriesOf, exportsOf, publicPackages } from '../scripts/package/contents.mjs';
 
-test.each(['client', 'lockd', 'raft'])(
-  'the main and types fields of the %s package match its exports, for compilers that ignore exports',
-  (name) => {
-    // TypeScript with `module: commonjs`, for example, reads only `main` and `types`.
-    const text = readFileSync(new URL(`../packages/${name}/package.json`, import.meta.url), 'utf8');
-    const { main, types, exports } = JSON.parse(text) as Record<'main' | 'types', string> & {
-      readonly exports: { readonly '.': { readonly types: string; readonly default: string } };
-    };
-    expect([main, types]).toEqual([exports['.'].default, exports['.'].types]);
-  },
-);
-
 test('typesVersions lists every entry point of the published package', () => {
   const text = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
   const { exports, typesVersions } = JSON.parse(text) as {

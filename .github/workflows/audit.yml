@@ -21,5 +21,5 @@ jobs:
         with:
           node-version: 26
           package-manager-cache: false
-      # package-lock.json has only the bundled packages and the two tools that build them.
-      - run: npm audit
+      # Reads pnpm-lock.yaml. `npm audit` would find no package, and pass.
+      - run: npx --yes "$(node -p 'require("./tools/package.json").packageManager')" audit --prod

@@ -196,7 +196,10 @@ figures: bench/README.md.`,
   );
 
 withLoad(program, '1,256')
-  .option('--against <commit>', 'compare with another commit, or with the directory of a built checkout, in turns')
+  .option(
+    '--against <commit>',
+    'compare with another commit, or with the directory of a checkout that is set up, in turns',
+  )
   .action(async (options: LoadOptions & { against?: string }) => {
     const { against } = options;
     if (against !== undefined) {

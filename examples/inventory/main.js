@@ -1,6 +1,6 @@
 // Four shops sell the last 8 tickets at the same time.
 //
-//   node examples/inventory/main.js        (after `npm start` or `npm test` has built the packages)
+//   node examples/inventory/main.js        (after `npm run setup`)
 //   node examples/inventory/main.js postgres://user:password@host/empty-database
 //
 // It starts its own cluster, prints what happens, and exits with 1 if the outcome is not as expected.

@@ -1,4 +1,4 @@
-// Creates the fixtures of a standalone node, with the build in `checkout`.
+// Creates the fixtures of a standalone node, with the package that was built in `checkout`.
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -36,11 +36,11 @@ async function withFilledNode(checkout, folder, use) {
     'snapshot-min-bytes': '2000',
   };
   const flags = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]);
-  const bin = join(checkout, 'packages/lockd/bin/lockd.js');
+  const bin = join(checkout, 'bin/lockd.js');
   const node = new LockdProcess(['start', ...flags], {}, { bin, stdio: ['ignore', 'inherit', 'inherit'] });
   const clients = [];
   try {
-    const sdk = await import(pathToFileURL(join(checkout, 'packages/client/dist/index.js')).href);
+    const sdk = await import(pathToFileURL(join(checkout, 'dist/esm/client.js')).href);
     const metrics = async () => await (await fetch(`http://${client}/metrics`)).text();
     for (const where of WHERES) {
       clients.push(await sdk.connect({ endpoints: [`ws://${client}`], ...SESSION_OPTIONS }));

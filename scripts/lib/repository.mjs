@@ -1,6 +1,5 @@
-import { readFileSync } from 'node:fs';
-import { join, relative, sep } from 'node:path';
-import { walkSync } from '@nodelib/fs.walk';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import ignore from 'ignore';
 import { root } from './root.mjs';
 
@@ -16,10 +15,11 @@ export function repositoryFiles() {
   const ignored = ignore()
     .add(HIDDEN)
     .add(readFileSync(join(root, '.gitignore'), 'utf8'));
-  const pathOf = (entry) => relative(root, entry.path).replaceAll(sep, '/');
-  const entries = walkSync(root, {
-    deepFilter: (entry) => !ignored.ignores(`${pathOf(entry)}/`),
-    entryFilter: (entry) => entry.dirent.isFile() && !ignored.ignores(pathOf(entry)),
-  });
-  return entries.map(pathOf);
+  const filesIn = (folder) =>
+    readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
+      const path = folder + entry.name;
+      if (entry.isDirectory()) return ignored.ignores(`${path}/`) ? [] : filesIn(`${path}/`);
+      return entry.isFile() && !ignored.ignores(path) ? [path] : [];
+    });
+  return filesIn('');
 }

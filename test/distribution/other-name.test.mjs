@@ -1,7 +1,7 @@
 // Packs a copy of the repository under a scoped name and as a prerelease, and uses the archives.
 
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -19,7 +19,7 @@ const EMPTY_PROJECT = { 'package.json': '{ "private": true }' };
 
 let work;
 let tools;
-const archiveOf = (prefix) => join(work, 'archives', `${prefix}-${VERSION}.tgz`);
+const archiveOf = (prefix) => join(work, 'repository/dist', `${prefix}-${VERSION}.tgz`);
 
 beforeAll(async () => {
   work = mkdtempSync(join(tmpdir(), 'lockd-other-name-'));
@@ -40,9 +40,7 @@ async function packCopy() {
     join(copy, 'package.json'),
     JSON.stringify({ ...readJson('package.json'), name: NAME, version: VERSION }),
   );
-  symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'), 'junction');
-  const pack = "await (await import('./scripts/package/archive.mjs')).packInto(process.argv[1])";
-  await execute(process.execPath, ['--input-type=module', '-e', pack, join(work, 'archives')], copy);
+  await execute('npm', ['run', 'pack'], copy);
 }
 
 test.each([

@@ -12,7 +12,6 @@ import { readJson, root } from '../../scripts/lib/root.mjs';
 import { quietTool } from '../../scripts/lib/run.mjs';
 import { publicPackages } from '../../scripts/package/contents.mjs';
 import { replacements } from '../../scripts/package/replacements.mjs';
-import { bundledPackages } from '../../scripts/package/third-party.mjs';
 import { archiveNames, archives, archive as lockdArchive } from './archive.ts';
 
 test('packing produces one npm archive for each public package', () => {
@@ -26,14 +25,13 @@ test('SHA256SUMS covers every archive and SBOM, and the source maps', () => {
   expect(new Set(checked.trim().split('\n'))).toEqual(new Set(others.map((name) => `${name}: OK`)));
 });
 
-test('the SBOM lists the packages that the root pins, except the build tools', () => {
+test('the SBOM lists the dependencies of the packages, and theirs, in the versions of the lockfile', () => {
   const { components } = JSON.parse(readFileSync(lockdArchive.replace(/tgz$/, 'cdx.json'), 'utf8'));
-  const { esbuild: _esbuild, typescript: _typescript, ...pins } = readJson('package.json').devDependencies;
-  expect(Object.fromEntries(components.map(({ name, version }) => [name, version]))).toEqual(pins);
-});
-
-test.each([{}, { ws: '^8.0.0' }, { ws: '8.0.0' }])('the build refuses to bundle ws if the root pins %j', (pins) => {
-  expect(() => bundledPackages(['node_modules/ws/index.js'], pins)).toThrow(/^ws [\d.]+ would be bundled/);
+  const direct = publicPackages.flatMap(({ sources }) => Object.keys(readJson(sources, 'package.json').dependencies));
+  const expected = [...direct.filter((name) => !name.startsWith('@lockd/')), 'classic-level'];
+  expect(components.map(({ name }) => name)).toEqual(expect.arrayContaining(expected));
+  const lockfile = readFileSync(join(root, 'pnpm-lock.yaml'), 'utf8').replaceAll("'", '');
+  expect(components.filter(({ name, version }) => !lockfile.includes(`\n  ${name}@${version}:\n`))).toEqual([]);
 });
 
 test('the workflow uploads every file that SHA256SUMS lists', () => {

@@ -17,8 +17,8 @@ function write(directory, manifest) {
   writeFileSync(join(directory, 'package.json'), JSON.stringify(manifest));
 }
 
-const npmInstall = (env) =>
-  execute('npm', ['install', '--offline', '--no-audit', '--cache', join(folder, 'cache')], folder, env);
+const npmInstall = () =>
+  execute('npm', ['install', '--offline', '--no-audit', '--cache', join(folder, 'cache')], folder);
 
 test('npm install after the setup does not resolve the development dependencies of linked packages', async () => {
   const stored = join(folder, 'node_modules/.pnpm/tool@1.0.0/node_modules/tool');
@@ -32,22 +32,17 @@ test('npm install after the setup does not resolve the development dependencies 
   expect(existsSync(join(folder, 'node_modules/tool'))).toBe(false);
 });
 
-test('npm install keeps the build tools with NODE_ENV=production', async () => {
-  write(join(folder, 'tool'), { name: 'tool', version: '1.0.0' });
-  write(folder, { devDependencies: { tool: 'file:tool' } });
-  cpSync(join(root, '.npmrc'), join(folder, '.npmrc'));
-  await npmInstall({ NODE_ENV: 'production' });
-  expect(existsSync(join(folder, 'node_modules/tool'))).toBe(true);
-});
-
 test.each([0, 1])(
   'a slow installation is announced, and shows pnpm’s output only if it fails (exit code %i)',
   (code) => {
     cpSync(join(root, 'scripts/lib'), join(folder, 'scripts/lib'), { recursive: true });
     write(join(folder, 'tools'), { packageManager: 'pnpm' });
-    mkdirSync(join(folder, 'node_modules'));
     for (const name of ['pnpm-lock.yaml', 'pnpm-workspace.yaml']) writeFileSync(join(folder, name), '');
-    writeFileSync(join(folder, 'npx'), `#!/bin/sh\necho '[WARN] from pnpm'\nsleep 2\nexit ${code}\n`, { mode: 0o755 });
+    writeFileSync(
+      join(folder, 'npx'),
+      `#!/bin/sh\nmkdir node_modules\necho '[WARN] from pnpm'\nsleep 2\nexit ${code}\n`,
+      { mode: 0o755 },
+    );
     const program = "import('./scripts/lib/setup.mjs').then(({ install }) => install()).then(process.exit)";
     const env = { ...process.env, PATH: `${folder}${delimiter}${process.env.PATH}` };
 

@@ -1,4 +1,4 @@
-// Which test files each command leaves out. test/guarantees.test.ts checks what every commit must still run.
+// Which test files each command selects. test/guarantees.test.ts checks what every commit must still run.
 
 /** Files that `npm test` loads only with `--thorough`. Single tests get the tag `thorough` instead. */
 export const thorough = [
@@ -18,6 +18,14 @@ export const thorough = [
   'packages/raft/test/readme.test.ts',
   'packages/raft/test/log/damage/{full-volume,power-failure}.test.ts',
   'test/{released-types,unloading-page}.test.ts',
+];
+
+/** Files that test the bundle itself, or that take much longer than bundling. */
+export const withBundle = [
+  'packages/lockd/test/bundle.test.ts',
+  'packages/lockd/test/embed/thread-bridge/{compile-cache,environments}.test.ts',
+  '**/*.slow.test.ts',
+  '{examples,test/distribution}/**',
 ];
 
 /** Files that need FULL_TESTS=1, which `.ci/run --full` sets. Single tests get the tag `full` instead. */

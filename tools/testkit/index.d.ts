@@ -37,10 +37,10 @@ export function waitFor<Value>(
 /** The value of `promise`, or undefined if it takes longer than `timeoutMs`. Rejections pass through. */
 export function within<Value>(promise: Promise<Value>, timeoutMs: number): Promise<Value | undefined>;
 
-/** The unbundled `lockd` command. It consists of separate modules, so tests can inject bugs into them. */
-export const BUILT_LOCKD: string;
+/** The `lockd` command that runs the sources. It consists of separate modules, so tests can inject bugs into them. */
+export const LOCKD_FROM_SOURCES: string;
 
-/** The `lockd` command. In tests it is the bundle that users get: see test/setup/command.mjs. */
+/** The `lockd` command. In most test runs it is the bundle that users get: see test/setup/command.ts. */
 export const LOCKD_BIN: string;
 
 /**

@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { until, WAIT_MS, within } from './until.js';
 
-export const BUILT_LOCKD = fileURLToPath(new URL('../../packages/lockd/bin/lockd.js', import.meta.url));
-export const LOCKD_BIN = process.env.TESTED_COMMAND ?? BUILT_LOCKD;
+export const LOCKD_FROM_SOURCES = fileURLToPath(new URL('../../packages/lockd/bin/lockd.js', import.meta.url));
+export const LOCKD_BIN = process.env.TESTED_COMMAND ?? LOCKD_FROM_SOURCES;
 
 /** Number of characters of stderr to keep. It is bounded because a node may log for hours. */
 const KEPT_STDERR = 1 << 20;
@@ -106,7 +106,9 @@ export class Subprocess {
 export class LockdProcess extends Subprocess {
   constructor(args, environment = {}, { bin = LOCKD_BIN, nodeFlags = [], prefix = [], ...options } = {}) {
     const [program, ...words] = [...prefix, process.execPath, ...nodeFlags, bin, ...args];
-    super(program, words, { ...options, env: { PATH: process.env.PATH, ...environment } });
+    const { PATH, NODE_COMPILE_CACHE } = process.env;
+    const isTypeScript = bin === LOCKD_FROM_SOURCES || bin.endsWith('.ts');
+    super(program, words, { ...options, env: { PATH, ...(isTypeScript && { NODE_COMPILE_CACHE }), ...environment } });
   }
 }
 

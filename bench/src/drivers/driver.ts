@@ -25,7 +25,7 @@ export interface DriverSpec {
    * the map, because its clients connect to advertised addresses.
    */
   readonly shortcuts?: Readonly<Record<string, string>>;
-  /** The directory of another built checkout of lockd. If set, the driver uses the SDK of that checkout. */
+  /** The directory of a checkout of lockd that is set up. If set, the driver uses the SDK of that checkout. */
   readonly checkout?: string;
   /** The URL of the directory with a bundled lockd package. If set, the driver uses that package. */
   readonly library?: string;

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { compiledProgram } from '../processes/javascript.ts';
 import { APPLICATION_PROGRAM, DEADLINE_MS } from './application.ts';
 
 const NAME = 'application';
@@ -26,7 +27,8 @@ export class Pm2 {
   async start(instances: number, env: Readonly<Record<string, string>>): Promise<void> {
     const file = join(this.#home, 'ecosystem.json');
     const timeouts = { wait_ready: true, listen_timeout: DEADLINE_MS, kill_timeout: DEADLINE_MS };
-    const application = { name: NAME, script: APPLICATION_PROGRAM, exec_mode: 'cluster', instances, env, ...timeouts };
+    const script = compiledProgram(APPLICATION_PROGRAM);
+    const application = { name: NAME, script, exec_mode: 'cluster', instances, env, ...timeouts };
     writeFileSync(file, JSON.stringify({ apps: [application] }));
     await this.#run('start', file);
   }

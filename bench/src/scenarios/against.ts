@@ -26,16 +26,16 @@ const KILLS_PER_REPEAT = 2;
 
 const run = promisify(execFile);
 
-/** Runs the comparison. `other` is a Git commit, or the directory of a built checkout. */
+/** Runs the comparison. `other` is a Git commit, or the directory of a checkout after `npm run setup`. */
 export async function runAgainst(
   context: Context,
   other: string,
   options: PairedOptions & { readonly nodes: number },
 ): Promise<Findings> {
-  const isBuilt = existsSync(join(other, 'packages', 'lockd', 'dist'));
-  const otherName = isBuilt ? 'other checkout' : other;
+  const isCheckout = existsSync(join(other, 'packages', 'lockd', 'node_modules'));
+  const otherName = isCheckout ? 'other checkout' : other;
   const builds = [
-    [otherName, isBuilt ? resolve(other) : await build(context, other)],
+    [otherName, isCheckout ? resolve(other) : await setUp(context, other)],
     [THIS_CHECKOUT, ROOT],
   ] as const;
   // Fewer than three nodes cannot fail over.
@@ -85,13 +85,13 @@ async function killInTurns(context: Context, systems: readonly RunningSystem[], 
   }));
 }
 
-/** Checks out and builds a Git commit in a temporary directory, and returns that directory. */
-async function build(context: Context, revision: string): Promise<string> {
+/** Checks out and sets up a Git commit in a temporary directory, and returns that directory. */
+async function setUp(context: Context, revision: string): Promise<string> {
   const verify = ['rev-parse', '--verify', '--end-of-options', `${revision}^{commit}`];
   const { stdout } = await run('git', verify, { cwd: ROOT }).catch(() => {
-    throw new Error(`--against ${revision}: this is neither a commit of this repository nor a checkout that is built`);
+    throw new Error(`--against ${revision}: this is neither a commit of this repository nor a checkout that is set up`);
   });
-  context.log(`building ${revision} …`);
+  context.log(`setting up ${revision} …`);
   const checkout = context.scratch.make('checkout');
   await run('git', ['clone', '--quiet', '--shared', '--no-checkout', ROOT, checkout]);
   await run('git', ['checkout', '--quiet', '--detach', stdout.trim()], { cwd: checkout });

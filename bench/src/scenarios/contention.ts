@@ -140,7 +140,7 @@ function tableOf(rows: readonly Row[], { repeats, warmUpMs, measureMs }: Timing)
 
 function configuration(): readonly string[] {
   return [
-    'lockd: `withLock` from the bundled package. The 3 nodes run the unbundled build. Waiters queue.',
+    'lockd: `withLock` and the 3 nodes are those of the bundled package. Waiters queue.',
     `proper-lockfile does not retry unless it is configured to. "Default retry" sets \`retries\` to \`${JSON.stringify(LOCKFILE_DEFAULT)}\`, which keeps the default delays: 1 s, doubled after each attempt. "Tuned retry" sets it to \`${JSON.stringify(LOCKFILE_TUNED)}\`. Both set \`realpath: false\`.`,
     `redlock ${versionOf('redlock')} with ioredis ${versionOf('ioredis')} and auto-pipelining: \`using\`. "Default retry" waits 200 ± 100 ms. "Tuned retry" sets \`${JSON.stringify(REDLOCK_TUNED)}\`. Both give up after the default of 10 retries. The process then calls again at once, and all attempts count as one wait. With 3 servers, a split vote blocks all processes until one gives up.`,
     `PostgreSQL with pg ${versionOf('pg')}: \`pg_advisory_lock\` and \`pg_advisory_unlock\`, on one connection for each process. Waiters queue.`,

@@ -1,6 +1,5 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { BUILT_LOCKD, reservePorts } from '@lockd/testkit';
+import { reservePorts } from '@lockd/testkit';
 import { type Child, startChild, tailOf } from '../processes/children.ts';
 import { awaitSettled, readStatus } from './lockd-system.ts';
 import type { LockSystem, ServerProcess } from './system.ts';
@@ -15,7 +14,7 @@ const NODES = ['n1', 'n2', 'n3'] as const;
 export const distantLockdSystem: LockSystem = {
   name: 'lockd',
   description: '3 nodes with their defaults, every write synced on a majority; acquire and release through the SDK',
-  unavailable: () => (existsSync(BUILT_LOCKD) ? undefined : `not built: ${BUILT_LOCKD}`),
+  unavailable: () => undefined,
   async start(scratch, distance) {
     const directory = scratch.make('lockd');
     const firstPort = await reservePorts(NODES.length * 2);
@@ -31,7 +30,7 @@ export const distantLockdSystem: LockSystem = {
       return startChild(
         process.execPath,
         [
-          ...[BUILT_LOCKD, 'start', '--name', name, '--data-dir', join(directory, name)],
+          ...['start', '--name', name, '--data-dir', join(directory, name)],
           ...['--listen-client', `${HOST}:${clientPorts[index]}`, '--listen-peer', `${HOST}:${peerPorts[index]}`],
           ...['--advertise-client', clientUrl(farClientPorts[index])],
           ...['--advertise-peer', `${HOST}:${farPeerPorts[index]}`],

@@ -1,7 +1,7 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { BUILT_LOCKD, reservePorts, runCli, until } from '@lockd/testkit';
+import { reservePorts, runCli, until } from '@lockd/testkit';
 import { startChild, tailOf, waitUntil } from '../processes/children.ts';
+import { bundledCommand } from '../processes/javascript.ts';
 import type { Scratch } from '../processes/scratch.ts';
 import { nodeFlagForProbe } from './node-probe-client.ts';
 import type { LockSystem, RunningSystem, ServerProcess } from './system.ts';
@@ -27,7 +27,7 @@ export interface LockdOptions {
   readonly garbageMbPerSecond?: number;
   /** Node.js flags for every lockd node process, such as `--cpu-prof`. */
   readonly nodeOptions?: string;
-  /** The directory of another build of lockd, whose nodes and SDK are used. */
+  /** The directory of a checkout of lockd, whose nodes and SDK are used. */
   readonly checkout?: string;
   /** A stopped cluster to restart: the new cluster reuses its data directory and ports. */
   readonly again?: RunningLockd;
@@ -80,6 +80,7 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
   const dataDirectory = options.again?.dataDirectory ?? join(directory, 'data');
   const firstPort = options.again?.firstPort ?? (await reservePorts(options.nodes * 2));
   const { checkout } = options;
+  const command = checkout === undefined ? await bundledCommand() : join(checkout, 'packages/lockd/bin/lockd.js');
   const begun = performance.now();
   const hasProbe = options.probe === true || options.garbageMbPerSecond !== undefined;
   // `lockd cluster` passes its own Node.js flags on to its nodes. NODE_OPTIONS is no alternative: it rejects
@@ -93,7 +94,7 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
     process.execPath,
     [
       ...nodeFlags,
-      checkout === undefined ? BUILT_LOCKD : join(checkout, 'packages', 'lockd', 'bin', 'lockd.js'),
+      command,
       'cluster',
       '--nodes',
       String(options.nodes),
@@ -192,7 +193,7 @@ export function lockdSystem(options: LockdOptions): LockSystem {
   return {
     name: 'lockd',
     description: `${options.nodes} nodes, every write synced on a majority; acquire and release through the SDK`,
-    unavailable: () => (existsSync(BUILT_LOCKD) ? undefined : `not built: ${BUILT_LOCKD}`),
+    unavailable: () => undefined,
     start: (scratch) => startLockd(scratch, options),
   };
 }
@@ -204,7 +205,7 @@ export async function readStatus(
 ): Promise<LockdStatus> {
   const args = ['status', '--endpoints', endpoints.join(','), '-o', 'json'];
   // Without a leader the command may fail, but its output still counts.
-  const { stdout, stderr } = await runCli(args, env, { bin: BUILT_LOCKD, timeoutMs: STATUS_DEADLINE_MS });
+  const { stdout, stderr } = await runCli(args, env, { bin: await bundledCommand(), timeoutMs: STATUS_DEADLINE_MS });
   if (!stdout.startsWith('{')) throw new Error(`lockd status printed no JSON: ${stdout.slice(0, 200)}${stderr}`);
   return JSON.parse(stdout) as LockdStatus;
 }

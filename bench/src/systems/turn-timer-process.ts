@@ -5,6 +5,7 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PerformanceObserver } from 'node:perf_hooks';
+import { pathToFileURL } from 'node:url';
 import type { TurnEvent } from './node-probe-client.ts';
 
 const SHORTEST_LOGGED_MS = 4;
@@ -18,7 +19,7 @@ const directory = process.env['BENCH_PROBE_DIR'];
 
 if (directory !== undefined && process.argv.includes('start')) {
   // Import lockd before the timing starts, so that module loading does not count as a long event loop iteration.
-  await import('lockd');
+  await import(new URL('../dist/esm/index.js', pathToFileURL(process.argv[1]!)).href);
   const path = join(directory, `${process.pid}.turns`);
   const log = (event: TurnEvent): void => appendFileSync(path, `${JSON.stringify(event)}\n`);
   const cpuMs = existsSync(SCHEDSTAT)

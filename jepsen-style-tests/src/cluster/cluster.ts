@@ -23,7 +23,7 @@ interface Poller {
 
 export interface ClusterOptions {
   readonly nodes: number;
-  /** Path of the built `lockd` program. */
+  /** Path of the `lockd` program. */
   readonly bin: string;
   readonly directory: string;
   /** Chooses the ports. It must not depend on the run's seed: two runs with the same seed would collide. */

@@ -15,7 +15,7 @@ import { UsageError } from '../usage.ts';
 
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const DRIVER = 'jepsen-style-tests/src/compare';
-const SOURCES = ['packages', 'jepsen-style-tests/src', 'tsconfig.base.json'];
+const SOURCES = ['packages', 'jepsen-style-tests/src', 'tsconfig*.json'];
 /** These define the workload and the faults, so every version gets them from this checkout. */
 const COMMON = [DRIVER, 'packages/raft/src/testing/simulated-disk.ts'];
 /** No row generates programs, and another commit may be written for another version of the generator's library. */
@@ -37,6 +37,7 @@ export async function bundleWorker(version: string, folder: string, planted?: Ed
     platform: 'node',
     format: 'esm',
     target: 'node26',
+    // In a commit that builds its packages, this condition selects their sources.
     conditions: ['lockd-source'],
     plugins: [packagesOf(tree), ...(planted === undefined ? [] : [plant(tree, planted)])],
     logLevel: 'silent',

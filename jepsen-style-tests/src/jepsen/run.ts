@@ -1,7 +1,7 @@
-import { existsSync, mkdirSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
-import { BUILT_LOCKD, LOCKD_BIN, WAIT_MS, waitFor, within } from '@lockd/testkit';
+import { LOCKD_BIN, LOCKD_FROM_SOURCES, WAIT_MS, waitFor, within } from '@lockd/testkit';
 import type { Exemption } from '../checker/exemptions.ts';
 import type { Verdict } from '../checker/verdict.ts';
 import { every, monotonicNs, sleep, wallMs } from '../clock.ts';
@@ -80,8 +80,7 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
   if (library !== undefined) mkdirSync(clocks, { recursive: true });
   const clockFor = (name: string): FakeClock | undefined =>
     library === undefined ? undefined : new FakeClock(library, join(clocks, name));
-  const bin = options.planted === undefined ? LOCKD_BIN : BUILT_LOCKD;
-  if (!existsSync(bin)) throw new Error(`${bin} is not built`);
+  const bin = options.planted === undefined ? LOCKD_BIN : LOCKD_FROM_SOURCES;
   const cluster = await Cluster[options.isEmbedded ? 'createEmbedded' : 'create'](network, {
     nodes: options.nodes,
     bin,

@@ -2,7 +2,7 @@ import type { Limits, WorldName } from '../simulation.ts';
 import type { Edit } from './edit.ts';
 
 /**
- * A bug known from other systems, which the simulator must find. Its edits replace text in built modules while one
+ * A bug known from other systems, which the simulator must find. Its edits replace text in modules while one
  * process loads them, so shipped code needs no test switches. Each edit must match exactly once.
  */
 export interface PlantedBug {

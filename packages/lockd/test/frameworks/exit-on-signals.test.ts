@@ -1,12 +1,12 @@
 import { Subprocess, until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { PACKAGE } from '../support/embedded.ts';
+import { entryPoint } from '../support/embedded.ts';
 
 /** Starts a program that its standard input keeps alive. It can await `inputEnded`. */
 async function start(code: string): Promise<Subprocess> {
   const source = `
     import { once } from 'node:events';
-    import { exitOnSignals } from '${new URL('shutdown.js', PACKAGE).href}';
+    import { exitOnSignals } from '${entryPoint('shutdown')}';
     const inputEnded = once(process.stdin.resume(), 'end');
     ${code}
     console.log('ready');`;

@@ -2,11 +2,13 @@ import dns from 'node:dns';
 import { chownSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import threads from 'node:worker_threads';
 import { until } from '@lockd/testkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createNode, type NodeConfiguration } from '../../src/index.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { createLogger } from '../../src/support/log.ts';
+import { replaceBuiltin } from '../embed/helpers.ts';
 
 test('a node refuses the data directory of another member, and leaves it usable for that member', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
@@ -17,21 +19,22 @@ test('a node refuses the data directory of another member, and leaves it usable 
     listenPeer: { host: '127.0.0.1', port: 0 },
     initialCluster: new Map([[name, '127.0.0.1:1']]),
   });
-  const start = async (name: string): Promise<void> => {
-    const node = await LockNode.start(configurationOf(name));
-    await until(`${name} to serve`, () => node.isServing);
-    // Wait until the log has recorded which member owns the directory, which happens within its first few entries. The
-    // log begins at a multiple of 1,000, so the remainder counts the entries applied since.
-    await until(`${name} to be registered`, () => node.status().appliedIndex % 1000 >= 3);
-    await node.stop();
+  const start = async (): Promise<LockNode> => {
+    const node = await LockNode.start(configurationOf('n1'));
+    await until('n1 to serve', () => node.isServing);
+    return node;
   };
   try {
-    await start('n1');
+    const first = await start();
+    // Wait until the log has recorded which member owns the directory, which happens within its first few entries. The
+    // log begins at a multiple of 1,000, so the remainder counts the entries applied since.
+    await until('n1 to be registered', () => first.status().appliedIndex % 1000 >= 3);
+    await first.stop();
     await expect(LockNode.start(configurationOf('n2'))).rejects.toMatchObject({
       code: 'data-directory',
       message: expect.stringMatching(/belongs to member n1, not to n2/) as string,
     });
-    await start('n1');
+    await (await start()).stop();
   } finally {
     rmSync(dataDir, { recursive: true, force: true });
   }
@@ -98,7 +101,13 @@ test('a node warns when root uses the data directory of another user', async ({ 
 test('createNode advises marking lockd as external in the bundler if its worker file is missing', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
-  // The TypeScript sources have no compiled worker file, which simulates a bundled application.
+  // A bundler leaves the file behind.
+  class WithoutFile extends threads.Worker {
+    constructor(_file: unknown, options: threads.WorkerOptions) {
+      super(join(dataDir, 'server-worker.js'), options);
+    }
+  }
+  replaceBuiltin(threads, 'Worker', WithoutFile);
   const configuration = {
     name: 'n1',
     dataDir,

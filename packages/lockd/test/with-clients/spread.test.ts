@@ -187,7 +187,7 @@ describe('stop()', () => {
   test('can be awaited inside a function and in onError, and leaves no lock', async () => {
     const { cluster, a, b } = await open();
     const first = a.spread('one', { items: [1, 2] }, (_id, _term): unknown => first.stop());
-    const onError = vi.fn<() => unknown>(() => second.stop());
+    const onError = vi.fn<() => unknown>((): unknown => second.stop());
     const second = b.spread('two', { items: [1], onError }, (_id, _term) => Promise.reject(new Error('broken')));
     await cluster.advance('1s');
     await cluster.advanceUntil(Promise.all([first.stop(), onError.mock.results[0]?.value]));

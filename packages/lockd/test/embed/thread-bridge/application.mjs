@@ -1,8 +1,8 @@
-// An application with an embedded node. Its argument is the URL of the `lockd` module. Its parent sends it a
+// An application with an embedded node. Its arguments are the URLs of `lockd` and `lockd/client`. Its parent sends it a
 // configuration, and then commands.
-const [lockd] = process.argv.slice(2);
+const [lockd, sdk] = process.argv.slice(2);
 const { createNode } = await import(lockd);
-const { connect } = await import(new URL('client.js', lockd));
+const { connect } = await import(sdk);
 
 /**
  * How long `block` blocks the event loop. It is the shortest session TTL that the cluster allows: four election

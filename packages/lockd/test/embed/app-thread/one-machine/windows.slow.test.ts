@@ -7,7 +7,7 @@ import { LockdProcess, neighbouringPorts, until } from '@lockd/testkit';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import type { InstanceStatus } from '../../../../src/index.ts';
 import { startWorker } from '../../../support/embed-worker.ts';
-import { PACKAGE } from '../../../support/embedded.ts';
+import { entryPoint } from '../../../support/embedded.ts';
 
 const NODE_OPTIONS = `--import=${new URL('windows.mjs', import.meta.url).href}`;
 
@@ -50,7 +50,7 @@ describe('lockd under the simulated restrictions of Windows', () => {
 
   test('on simulated Windows, a cluster from lockd/testing grants a lock', async () => {
     const program = `
-      const { testCluster } = await import(${JSON.stringify(new URL('testing.js', PACKAGE).href)});
+      const { testCluster } = await import(${JSON.stringify(entryPoint('testing'))});
       const cluster = await testCluster();
       await (await cluster.connect()).withLock('name', () => console.log(process.platform));
       await cluster.close();`;

@@ -1,0 +1,2 @@
+export const root: string;
+export const COMPILE_CACHE: string;
