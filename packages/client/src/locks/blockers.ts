@@ -1,6 +1,6 @@
 /** Finds out what blocks a request, so that its timeout error can name the cause. */
 import { ownName, shownHolder } from '../errors/shown.ts';
-import type { ErrorDetail, HolderInfo, NameInfo } from '../protocol/index.ts';
+import { type ErrorDetail, type HolderInfo, type NameInfo, withoutMarks } from '../protocol/index.ts';
 import { metadataWords, shortened } from '../support/printable.ts';
 import { timeText } from '../time/clock.ts';
 
@@ -197,7 +197,7 @@ function ownerOf(
 ): string {
   const owner =
     session === ownSession ? 'this client itself' : `${isKeyed === true ? 'keyed lock' : 'session'} ${session}`;
-  const text = metadataWords(metadata).join(', ');
+  const text = metadataWords(withoutMarks(metadata)).join(', ');
   if (text === '') return owner;
   return `${owner} (${shortened(text, MAX_METADATA_SHOWN)})`;
 }

@@ -1,5 +1,7 @@
 /** How the locks of elections and of `spread` are marked, so that tools can tell them from other locks. */
 
+import { LIMITER_METADATA } from './limiter-marks.ts';
+
 export const ROLE_METADATA = {
   /** On the requests of an election's candidates. The value is empty. */
   candidate: 'lockd.election',
@@ -8,6 +10,13 @@ export const ROLE_METADATA = {
   /** On the lock of a spread's item. The value is an `itemMark`. */
   item: 'lockd.item',
 } as const;
+
+const MARKS: readonly string[] = [...Object.values(ROLE_METADATA), ...Object.values(LIMITER_METADATA)];
+
+/** Returns the labels that mean something to people. */
+export function withoutMarks(metadata: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(metadata).filter(([key]) => !MARKS.includes(key)));
+}
 
 /** What a member has announced of its list of items. */
 export interface ListSummary {

@@ -9,9 +9,12 @@ import { HOLD_METADATA, isScheduleRecord, noteOf } from '@lockd/client/schedule-
 import { counted } from '../support/counted.ts';
 import { durationText, elapsedText } from '../support/duration-text.ts';
 import { shellWord } from '../support/shell-word.ts';
-import { type LimiterState, type LockReader, limiterPartOf, readLimiter } from './limiter-state.ts';
+import { isUnused, type LimiterState, type LockReader, limiterPartOf, readLimiter } from './limiter-state.ts';
 import { explainLimiter } from './limiter-text.ts';
+import { type LockRole, roleOf, roleOfOwner, roleText } from './lock-role.ts';
 import { ownerText } from './owner-text.ts';
+import { readSpread, type SpreadState, spreadAround } from './spread-state.ts';
+import { explainSpread, unownedItemText } from './spread-text.ts';
 
 /** Maximum number of locks to follow in a chain of waiting holders. */
 const LINKS_MAX = 20;
@@ -71,6 +74,10 @@ export interface Chain {
   readonly isDeadlock: boolean;
   /** Set if the inspected lock is a part of a limiter. */
   readonly limiter: LimiterState | undefined;
+  /** Set if the inspected lock is that of a spread. */
+  readonly spread: SpreadState | undefined;
+  /** The name of the spread in which the inspected lock is an item, or would be one. */
+  readonly itemOf: string | undefined;
 }
 
 /** Follows the wait-for graph from a lock: to the lock that its holder waits for, and so on. */
@@ -88,7 +95,13 @@ export async function chainFrom(name: string, reader: LockReader): Promise<Chain
   // changed, all of them existed at the same time.
   if (cycle.some(({ index }) => index !== cycle[0]?.index))
     for (const info of cycle) isDeadlock &&= isSameLink(linkOf(info), linkOf(await reader.inspect(info.name)));
-  return { names, isDeadlock, limiter: await readLimiter(names[0] as NameInfo, reader) };
+  const first = names[0] as NameInfo;
+  const [limiter, spread, itemOf] = await Promise.all([
+    readLimiter(first, reader),
+    readSpread(first, reader),
+    spreadAround(first, reader),
+  ]);
+  return { names, isDeadlock, limiter, spread, itemOf };
 }
 
 /**
@@ -157,10 +170,18 @@ function excludes(info: NameInfo, { mode, permits = 1 }: BlockedBy): boolean {
   return mode === 'permit' && isAlone && (holder.permits ?? 1) + permits > (info.limit ?? Number.POSITIVE_INFINITY);
 }
 
-/** Like `explain`, with the limits of a limiter. Those are all that matters of its inner locks, and between its calls. */
-export function explainChain({ names, isDeadlock, limiter }: Chain, nowMs: number): string[] {
-  const [first] = names;
-  if (limiter === undefined || first === undefined) return explain(names, nowMs, isDeadlock);
+/**
+ * Like `explain`, with the state of a spread, or the limits of a limiter. Those are all that matters of a limiter's inner
+ * locks, and between its calls.
+ */
+export function explainChain({ names, isDeadlock, limiter, spread, itemOf }: Chain, nowMs: number): string[] {
+  const first = names[0] as NameInfo;
+  if (spread !== undefined)
+    return [...explainSpread(spread), ...(first.waiterCount > 0 ? explain(names, nowMs, isDeadlock) : [])];
+  if (limiter === undefined)
+    return itemOf !== undefined && isUnused(first)
+      ? [unownedItemText(first.name, itemOf)]
+      : explain(names, nowMs, isDeadlock);
   const hasCalls = limiter.part.role === 'calls' && first.holderCount > 0;
   return [...explainLimiter(first.name, limiter), ...(hasCalls ? explain(names, nowMs, isDeadlock) : [])];
 }
@@ -217,14 +238,17 @@ function queueOf(info: NameInfo, since: (time: number | undefined) => string): s
   const [first] = waiters;
   if (first === undefined) return [];
   const waited = since(first.since);
-  const they = waiterCount === 1 ? '1 request is waiting' : `${waiterCount} requests are waiting`;
+  const role = roleOf(info)?.type;
+  const isOfRole = role !== undefined && waiters.every((each) => roleOfOwner(info.name, each)?.type === role);
+  const noun = !isOfRole ? 'request' : role === 'election' ? 'candidate' : 'instance';
+  const they = `${counted(waiterCount, `${noun} is`, `${noun}s are`)} waiting`;
   const sentences = [`${they}; the first${waited === '' ? '' : `, for ${waited},`} is ${ownerText(first)}.`];
   const next = nextWaiter(info);
   if (next !== first)
     sentences.push(
       `It is passed over, because its client is disconnected or its session is ending.${next === undefined ? '' : ` The next one is ${ownerText(next)}.`}`,
     );
-  const need = next && needOf(next, info);
+  const need = next && !isOfRole ? needOf(next, info) : undefined;
   if (next !== undefined && need !== undefined)
     sentences.push(`That request ${need}.${next.position < waiterCount ? ' Later requests wait behind it.' : ''}`);
   return sentences;
@@ -337,7 +361,7 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
       holder.isDisconnected === true
         ? ' Its client is disconnected, or has not reached the present leader. Unless it returns, the lock is released when the session expires.'
         : '';
-    return `${name} is held${held === '' ? '' : ` for ${held}`}${permits} by ${ownerText(holder)}${others}.${limit}${gone}${leaseOf(holder)}${revoked}${reservationsBeside(info)}`;
+    return `${name} is ${heldAs(roleOfOwner(info.name, holder))}${held === '' ? '' : ` for ${held}`}${permits} by ${ownerText(holder)}${others}.${limit}${gone}${leaseOf(holder)}${revoked}${reservationsBeside(info)}`;
   }
   if (forced !== undefined)
     return `Nobody holds ${name}. It is in ${forced}. The lock is not granted during this break, because the former holder may still be working. Wait for it to end.`;
@@ -354,6 +378,11 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
     return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${causeOf(reservation)}; lockd release --force ${operandOf(info.name)} removes the reservation. Do that only if the former holder has stopped working.`;
   }
   return info.waiterCount > 0 || info.latchWaiterCount !== undefined ? `Nobody holds ${name}.` : `${name} is free.`;
+}
+
+function heldAs(role: LockRole | undefined): string {
+  if (role === undefined) return 'held';
+  return { election: 'an election, led', spread: 'a spread, held', item: `an ${roleText(role)}, owned` }[role.type];
 }
 
 function causeOf({ why, metadata, isRecovered }: ReservationInfo): string {

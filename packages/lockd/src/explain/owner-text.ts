@@ -1,8 +1,5 @@
 import { metadataWords, printable } from '@lockd/client/portable';
-import { type Identity, LIMITER_METADATA, type Owner } from '@lockd/client/protocol';
-
-/** `explainLimiter` puts these into words. */
-const MARKS: readonly string[] = Object.values(LIMITER_METADATA);
+import { type Identity, type Owner, withoutMarks } from '@lockd/client/protocol';
 
 /**
  * Describes a holder, waiter or session for people, such as
@@ -20,11 +17,10 @@ export function ownerParts(owner: Owner): readonly string[] {
 }
 
 /** Describes a holder or waiter as a list of phrases: its process (program, host and so on), then its metadata. */
-export function ownerWords({ metadata = {}, identity = {} }: Owner): readonly string[] {
+export function ownerWords({ metadata, identity = {} }: Owner): readonly string[] {
   // Omit the metadata `host` and `pid` if they repeat the identity, as they do for `lockd run` and many applications.
-  const own = Object.entries(metadata).filter(
+  const own = Object.entries(withoutMarks(metadata)).filter(
     ([key, value]) =>
-      !MARKS.includes(key) &&
       !((key === 'host' && value === identity.host) || (key === 'pid' && value === identity.pid?.toString())),
   );
   return [...identityWords(identity), ...metadataWords(Object.fromEntries(own))];

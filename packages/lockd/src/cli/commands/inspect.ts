@@ -3,6 +3,7 @@ import { printable } from '@lockd/client/portable';
 import { HOLD_METADATA, noteOf, tickRecordType } from '@lockd/client/schedule-format';
 import { limiterPartOf } from '../../explain/limiter-state.ts';
 import { limiterPartText } from '../../explain/limiter-text.ts';
+import { roleOf, roleText } from '../../explain/lock-role.ts';
 import { hasScheduleRecords, isBreak, keyList, operandOf, RECOVERED, reservedText } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
@@ -62,7 +63,8 @@ function stateOf(info: NameInfo): string {
   } = info;
   const part = limiterPartOf(info);
   if (part !== undefined) return `${limiterPartText(part)}; for its state, use lockd why ${operandOf(part.limiter)}`;
-  const waiting = `${waiterCount} waiting`;
+  const role = roleOf(info);
+  const waiting = `${waiterCount} waiting${role === undefined ? '' : `, ${roleText(role)}`}`;
   if (holder === undefined) return `${reservation === undefined ? 'free' : reservedText(reservation)}, ${waiting}`;
   const owner = ownerText(holder, `fencing token ${holder.token}`);
   return `${holderCount} held, ${waiting}; ${holderCount > 1 ? 'first ' : ''}held${ageText(holder.since)} by ${owner}`;
@@ -73,6 +75,8 @@ function describe(info: NameInfo): readonly string[] {
     `${printable(info.name, 'name')}: ${info.kind}${info.limit === null ? '' : ` with ${counted(info.limit, 'permit')}`}`,
   ];
   if (limiterPartOf(info) !== undefined) lines.push(`  ${stateOf(info)}`);
+  const role = roleOf(info);
+  if (role !== undefined) lines.push(`  ${roleText(role)}`);
   if (info.holders.length === 0) lines.push('  nobody holds it');
   for (const holder of info.holders) {
     const how = holder.permits === undefined ? holder.mode : `${holder.permits} permits`;

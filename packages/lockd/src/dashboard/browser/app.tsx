@@ -56,7 +56,7 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
   }, [headline]);
   useEffect(() => {
     scrollTo(0, 0);
-  }, [route]);
+  }, [route.view, route.text]);
   // Render nothing until the node has responded, because it may ask for a login first.
   if (status === undefined && error === undefined) return null;
 
@@ -110,12 +110,12 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
         <ReportFreshness.Provider value={setView}>
           {route.view === 'overview' && <ProblemNotice count={problems} />}
           {route.view === 'overview' && status && (
-            <Overview status={status} samples={samples} isLive={error === undefined} />
+            <Overview route={route} status={status} samples={samples} isLive={error === undefined} />
           )}
           {route.view === 'locks' && route.text !== '' && <FoundSchedules text={route.text} />}
           {route.view === 'locks' && <LocksView route={route} />}
-          {route.view === 'locks' && route.text !== '' && <FoundLosses text={route.text} />}
-          {route.view === 'lock' && <LockView key={route.text} name={route.text} onLoaded={setIsSchedule} />}
+          {route.view === 'locks' && route.text !== '' && <FoundLosses route={route} />}
+          {route.view === 'lock' && <LockView key={route.text} route={route} onLoaded={setIsSchedule} />}
           {route.view === 'schedules' && <SchedulesView route={route} />}
           {route.view === 'sessions' && <SessionsView route={route} />}
         </ReportFreshness.Provider>
@@ -217,7 +217,7 @@ function Search({ route }: { readonly route: Route }): JSX.Element {
   }, [searched, route.view]);
   const search = (text: string): void => {
     // Replace the URL while the user types, so that the whole search is one entry in the browser's history.
-    if (route.view === view) location.replace(linkTo(view, text, optionsWith(route, { after: [] })));
+    if (route.view === view) location.replace(linkTo(view, text, optionsWith(route, { after: [], losses: [] })));
     else location.assign(linkTo(view, text));
   };
   return (

@@ -8,7 +8,7 @@ import {
   type Period,
 } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef } from 'preact/hooks';
 import { endingText } from '../../explain/hold-text.ts';
 import { ownerParts } from '../../explain/owner-text.ts';
 import { preciseDurationText } from '../../support/duration-text.ts';
@@ -16,8 +16,12 @@ import { clusterNowMs } from './cluster-time.ts';
 import { connection } from './connection.ts';
 import { Badge, Card, type Column, clockText, countText, Missing, Table, type Tone, Who } from './parts.tsx';
 import { usePoll } from './polling.ts';
+import { linkTo, type Route, setOptions } from './route.ts';
 
 const HOLDS_SHOWN = 50;
+/** How much the nodes' records of one event can differ. */
+const SKEW_MS = 1000;
+const MAX_DATE_MS = 8.64e15;
 /**
  * Maximum number of rows in the timeline. Holders that overlap in time, as in a semaphore, are drawn in separate rows.
  */
@@ -76,38 +80,89 @@ function notesOf({ waiters = 0, takenBy, forcedBy, mode, permits }: Hold): strin
   ];
 }
 
+/** Links to the history of a lock up to the end of one hold. */
+export function linkToHold(name: string, until: number): string {
+  return linkTo('lock', name, new URLSearchParams({ until: String(Math.ceil(until)) }));
+}
+
+function untilOf({ options }: Route): number | null {
+  const text = options.get('until') ?? '';
+  return /^\d+$/.test(text) && Number(text) <= MAX_DATE_MS ? Number(text) : null;
+}
+
+function keyOf({ session, handle, token, mode }: Hold): string {
+  return `${session}/${handle}/${token}/${mode}`;
+}
+
+/** The losses at the time `until` are read apart, because the holds that overlap one can fill the page. */
+async function loadHistory(
+  name: string,
+  until: number | null,
+): Promise<LockHistory & { readonly losses: readonly Hold[] }> {
+  const wireName = canonicalName(name);
+  const [history, lost] = await Promise.all([
+    connection.request<LockHistory>((id) => ['history', id, wireName, null, until, HOLDS_SHOWN]),
+    until === null
+      ? undefined
+      : connection.request<LockHistory>((id) => [
+          'search-history',
+          id,
+          wireName,
+          Math.max(0, until - SKEW_MS),
+          until,
+          HOLDS_SHOWN,
+          false,
+          true,
+        ]),
+  ]);
+  const distanceOf = (hold: PastHold): number => Math.abs(hold.until - (until ?? 0));
+  return { ...history, losses: (lost?.holds ?? []).toSorted((a, b) => distanceOf(a) - distanceOf(b)) };
+}
+
+function TimePicker({ route }: { readonly route: Route }): JSX.Element {
+  const input = useRef<HTMLInputElement>(null);
+  const until = untilOf(route);
+  useEffect(() => {
+    // Copying the time back into the field would disturb the typing.
+    if (input.current === null || input.current === document.activeElement) return;
+    const localMs = until === null ? Number.NaN : until - 60_000 * new Date(until).getTimezoneOffset();
+    input.current.valueAsNumber = 60_000 * Math.floor(localMs / 60_000);
+  }, [until]);
+  return (
+    <div class="row">
+      <label class="row">
+        <small>Up to</small>
+        <input
+          ref={input}
+          type="datetime-local"
+          onChange={({ currentTarget }) => {
+            // The input field has no seconds, so include the whole selected minute.
+            const wallMs = new Date(currentTarget.value).getTime() + 59_999;
+            setOptions(route, { until: wallMs >= 0 ? [String(wallMs)] : [] });
+          }}
+        />
+      </label>
+      {until !== null && <a href={linkTo('lock', route.text)}>Show the latest</a>}
+    </div>
+  );
+}
+
 interface HistoryProps {
-  readonly name: string;
+  readonly route: Route;
   /** Receives the latest recorded hold if it was lost, and otherwise undefined. */
   readonly onLatestLoss: (hold: PastHold | undefined) => void;
 }
 
 /** Shows the past and current holders of a lock, as a timeline and as a table. */
-export function History({ name, onLatestLoss }: HistoryProps): JSX.Element {
-  const [until, setUntil] = useState<number | null>(null);
-  const polled = usePoll(
-    String(until),
-    () => connection.request<LockHistory>((id) => ['history', id, canonicalName(name), null, until, HOLDS_SHOWN]),
-    { intervalMs: HISTORY_POLL_MS },
-  );
+export function History({ route, onLatestLoss }: HistoryProps): JSX.Element {
+  const until = untilOf(route);
+  const polled = usePoll(String(until), () => loadHistory(route.text, until), { intervalMs: HISTORY_POLL_MS });
   const { data, atMs = 0, error } = polled;
   useEffect(() => {
     const latest = data?.current.length === 0 ? data.holds[0] : undefined;
     if (until === null) onLatestLoss(latest && isLoss(latest) ? latest : undefined);
   }, [data]);
-  const picker = (
-    <label class="row">
-      <small>Up to</small>
-      <input
-        type="datetime-local"
-        onChange={({ currentTarget }) => {
-          // The input field has no seconds, so include the whole selected minute.
-          const wallMs = new Date(currentTarget.value).getTime() + 59_999;
-          setUntil(wallMs >= 0 ? wallMs : null);
-        }}
-      />
-    </label>
-  );
+  const picker = <TimePicker route={route} />;
   if (data === undefined) {
     return (
       <Card title="History" aside={picker}>
@@ -115,7 +170,9 @@ export function History({ name, onLatestLoss }: HistoryProps): JSX.Element {
       </Card>
     );
   }
-  const holds: readonly Hold[] = [...data.current, ...data.holds];
+  const holds = [
+    ...new Map([...data.losses, ...data.current, ...data.holds].map((hold) => [keyOf(hold), hold])).values(),
+  ];
   const period = { since: Math.min(...holds.map(({ since }) => since)), until: Math.min(until ?? atMs, atMs) };
   const gaps = data.gaps.filter((gap) => gap.since > 0 && gap.until > period.since);
   const start = data.gaps.find((gap) => gap.since === 0);
@@ -132,12 +189,7 @@ export function History({ name, onLatestLoss }: HistoryProps): JSX.Element {
   return (
     <Card title="History" aside={picker} footer={<small>{notes.filter(Boolean).join(' ')}</small>}>
       {holds.length > 0 && <Timeline period={period} holds={holds} gaps={gaps} />}
-      <Table
-        rows={holds}
-        columns={COLUMNS}
-        keyOf={({ session, handle, token, mode }) => `${session}/${handle}/${token}/${mode}`}
-        empty="No holds are recorded."
-      />
+      <Table rows={holds} columns={COLUMNS} keyOf={keyOf} empty="No holds are recorded." />
     </Card>
   );
 }
@@ -172,7 +224,7 @@ function Timeline({ period, holds, gaps }: TimelineProps): JSX.Element {
         ))}
         {placed.map(({ hold, lane }) => (
           <span
-            key={`${hold.session}/${hold.handle}/${hold.token}/${hold.mode}`}
+            key={keyOf(hold)}
             class={toneOf(hold)}
             style={{ ...placeOf(hold), top: `${(100 * lane) / ends.length}%`, height: `${100 / ends.length}%` }}
             title={`${ownerParts(hold)[0]}, from ${clockText(hold.since)}: ${endOf(hold)}`}

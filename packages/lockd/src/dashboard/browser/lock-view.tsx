@@ -1,9 +1,10 @@
 import { printable } from '@lockd/client/portable';
-import { canonicalName, type HolderInfo, type NameInfo, type PastHold } from '@lockd/client/protocol';
+import { canonicalName, type HolderInfo, LIMITS, type NameInfo, type PastHold } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { endingText } from '../../explain/hold-text.ts';
 import type { LockReader } from '../../explain/limiter-state.ts';
+import { roleOf } from '../../explain/lock-role.ts';
 import { chainFrom, explainChain } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
@@ -26,8 +27,10 @@ import {
   Who,
 } from './parts.tsx';
 import { useViewData } from './polling.ts';
+import type { Route } from './route.ts';
 import { ScheduleBadge, Ticks } from './schedule.tsx';
 import { loadRow, ScheduleSummary } from './schedules-view.tsx';
+import { SpreadMembers } from './spread-members.tsx';
 
 /** Number of rows that a list shows until the user expands it. */
 const FIRST_ROWS = 5;
@@ -60,22 +63,32 @@ const WAITERS: readonly Column<Waiter>[] = [
 
 const READER: LockReader = {
   inspect: (name) => connection.request<NameInfo>((id) => ['inspect', id, canonicalName(name)]),
-  list: (prefix, { limit }) => connection.request<NameInfo[]>((id) => ['list', id, canonicalName(prefix), limit, null]),
+  async list(prefix, { limit }) {
+    const rows: NameInfo[] = [];
+    for (let isMore = true; isMore && rows.length < limit;) {
+      const [count, after] = [Math.min(limit - rows.length, LIMITS.maxRowsPerList), rows.at(-1)?.name ?? null];
+      const page = await connection.request<NameInfo[]>((id) => ['list', id, canonicalName(prefix), count, after]);
+      rows.push(...page);
+      isMore = page.length === count;
+    }
+    return rows;
+  },
 };
 
 interface LockViewProps {
-  readonly name: string;
+  readonly route: Route;
   readonly onLoaded: (isSchedule: boolean) => void;
 }
 
 /** One lock or schedule: what `lockd why` prints, its holders, its queue and its history. */
-export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
+export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
+  const name = route.text;
   const polled = useViewData(name, async () => {
     const found = await chainFrom(name, READER);
     const [first] = found.names;
     return { ...found, listed: first?.completions && (await loadRow(first.name)) };
   });
-  const { names: chain = [], isDeadlock = false, limiter, listed } = polled.data ?? {};
+  const { names: chain = [], isDeadlock = false, limiter, spread, itemOf, listed } = polled.data ?? {};
   const [info, ...blockers] = chain;
   const nowMs = clusterNowMs();
   const schedule = info && scheduleOf(info, nowMs);
@@ -87,6 +100,7 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
       : explainSchedule(name, { ...schedule, lastSuccess }, nowMs, clockText, row !== undefined);
   const isSchedule = schedule !== undefined;
   const isInner = limiter !== undefined && limiter.part.role !== 'calls';
+  const isElection = info !== undefined && roleOf(info)?.type === 'election';
   useEffect(() => onLoaded(isSchedule), [isSchedule]);
   // The lock of a schedule is free between its runs, whether they succeed or fail.
   const showsLock = info !== undefined && !(isSchedule && stateOf(info) === 'free');
@@ -94,7 +108,7 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
   const loss = showsLock && stateOf(info) !== 'held' ? latestLoss : undefined;
   const sentences = [
     ...runs,
-    ...(showsLock ? explainChain({ names: chain, isDeadlock, limiter }, nowMs) : []),
+    ...(showsLock ? explainChain({ names: chain, isDeadlock, limiter, spread, itemOf }, nowMs) : []),
     ...(loss
       ? [`Its latest recorded hold, by ${ownerText(loss)}, ended at ${clockText(loss.until)} (${endingText(loss)}).`]
       : []),
@@ -107,7 +121,9 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
             <h1>
               <Name name={name} />
             </h1>
-            {showsLock && limiter === undefined && <Badge tone={STATE_TONES[stateOf(info)]}>{stateOf(info)}</Badge>}
+            {showsLock && (limiter ?? spread) === undefined && (
+              <Badge tone={STATE_TONES[stateOf(info)]}>{stateOf(info)}</Badge>
+            )}
             {loss && <EndBadge hold={loss} />}
             {info && <KindBadge info={info} part={limiter?.part} />}
             {schedule && <ScheduleBadge schedule={schedule} />}
@@ -128,6 +144,11 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
             Limiter: <LockLink name={limiter.name} />
           </footer>
         )}
+        {itemOf !== undefined && (
+          <footer class="row">
+            Spread: <LockLink name={itemOf} />
+          </footer>
+        )}
         {blockers.length > 0 && (
           <footer class="row">
             Also involved:
@@ -139,11 +160,24 @@ export function LockView({ name, onLoaded }: LockViewProps): JSX.Element {
       </section>
       {row && <ScheduleSummary row={row} />}
       {schedule && <Ticks schedule={schedule} marks={row?.ticks ?? []} />}
-      {info && !isInner && <Requests title="Holders" rows={info.holders} total={info.holderCount} columns={HOLDERS} />}
-      {info && limiter === undefined && (
-        <Requests title="Queue" rows={info.waiters} total={info.waiterCount} columns={WAITERS} />
+      {spread && <SpreadMembers spread={spread} />}
+      {info && !isInner && !spread && (
+        <Requests
+          title={isElection ? 'Leader' : 'Holders'}
+          rows={info.holders}
+          total={info.holderCount}
+          columns={HOLDERS}
+        />
       )}
-      <History name={name} onLatestLoss={setLatestLoss} />
+      {info && limiter === undefined && (
+        <Requests
+          title={isElection ? 'Candidates' : 'Queue'}
+          rows={info.waiters}
+          total={info.waiterCount}
+          columns={WAITERS}
+        />
+      )}
+      <History route={route} onLatestLoss={setLatestLoss} />
     </>
   );
 }

@@ -1,24 +1,44 @@
 import { printable } from '@lockd/client/portable';
-import { LIMITS, type LockHistory, type NodeStatus, type PastHold } from '@lockd/client/protocol';
-import type { JSX } from 'preact';
-import { useRef } from 'preact/hooks';
+import { itemNameOf, type NodeStatus, type PastHold } from '@lockd/client/protocol';
+import type { ComponentChildren, JSX } from 'preact';
+import { useState } from 'preact/hooks';
 import { missingLossesText } from '../../explain/hold-text.ts';
+import { roleOfOwner } from '../../explain/lock-role.ts';
+import { counted } from '../../support/counted.ts';
 import { preciseDurationText } from '../../support/duration-text.ts';
-import { clusterNowMs } from './cluster-time.ts';
-import { connection } from './connection.ts';
 import { lossesIn } from './health.ts';
-import { EndBadge, HISTORY_POLL_MS, HOLDER } from './history.tsx';
-import { Card, type Column, clockText, LockLink, Missing, Name, Table } from './parts.tsx';
+import { EndBadge, HISTORY_POLL_MS, HOLDER, linkToHold } from './history.tsx';
+import { type Losses, LossReader, lossKeyOf } from './loss-reader.ts';
+import { Card, type Column, clockText, Missing, Name, Table } from './parts.tsx';
 import { type Polled, usePoll } from './polling.ts';
+import { linkTo, type Route, setOptions } from './route.ts';
 
 const LOSSES_SHOWN = 10;
-/** How far a read reaches back before the previous one. It allows for nodes whose clocks differ. */
-const OVERLAP_MS = 600_000;
 
-type Losses = Pick<LockHistory, 'holds' | 'isMore' | 'missingNodes'>;
+interface LossRow extends PastHold {
+  /** The earlier losses that this row stands for, and the search that finds them. */
+  readonly earlier?: { readonly count: number; readonly text: string };
+}
 
-const COLUMNS: readonly Column<PastHold>[] = [
-  { title: 'Lock', cell: ({ name = '' }) => <LockLink name={name} /> },
+const COLUMNS: readonly Column<LossRow>[] = [
+  {
+    title: 'Lock',
+    cell: ({ name = '', until, earlier }) => (
+      <>
+        <a href={linkToHold(name, until)}>
+          <Name name={name} />
+        </a>
+        {earlier !== undefined && earlier.count > 0 && (
+          <small class="when">
+            <a href={linkTo('locks', earlier.text)}>
+              and {counted(earlier.count, 'earlier loss', 'earlier losses')}
+              {earlier.text !== name && ' in its spread'}
+            </a>
+          </small>
+        )}
+      </>
+    ),
+  },
   HOLDER,
   {
     title: 'End',
@@ -34,60 +54,50 @@ const COLUMNS: readonly Column<PastHold>[] = [
   },
 ];
 
-function keyOf({ name, session, handle, token }: PastHold): string {
-  return `${session}/${handle}/${token}/${name}`;
+/** Polls the latest losses, and reads at once when `key` changes. */
+function useLosses(key = ''): Polled<Losses> {
+  const [reader] = useState(() => new LossReader());
+  return usePoll(key, () => reader.read(), { intervalMs: HISTORY_POLL_MS });
 }
 
-/**
- * Polls the latest losses that the credential may see, and reads at once when `key` changes. Only the first read covers
- * the whole history, because that can take every node through all its files.
- */
-function useLosses(limit: number, key = ''): Polled<Losses> {
-  const known = useRef<Losses & { readonly since: number }>({ holds: [], isMore: false, missingNodes: [], since: 0 });
-  const load = async (): Promise<Losses> => {
-    const [{ since }, askedMs] = [known.current, clusterNowMs()];
-    const found = await connection.request<LockHistory>((id) => [
-      'search-history',
-      id,
-      '',
-      since,
-      null,
-      limit,
-      true,
-      true,
-    ]);
-    const earlier = known.current;
-    const holds = [...new Map([...earlier.holds, ...found.holds].map((hold) => [keyOf(hold), hold])).values()];
-    known.current = {
-      holds: holds.sort((a, b) => b.until - a.until).slice(0, limit),
-      isMore: earlier.isMore || found.isMore || holds.length > limit,
-      missingNodes: [...new Set([...earlier.missingNodes, ...found.missingNodes])],
-      since: Math.max(0, Math.floor(askedMs - OVERLAP_MS)),
-    };
-    return known.current;
-  };
-  return usePoll(key, load, { intervalMs: HISTORY_POLL_MS });
+/** Keeps the latest loss of each lock or spread, so that one of them cannot hide the others. */
+function latestOfEach(holds: readonly PastHold[]): LossRow[] {
+  const rows = new Map<string, LossRow>();
+  for (const hold of holds) {
+    const role = roleOfOwner(hold.name ?? '', hold);
+    const text = role?.type === 'item' ? itemNameOf(role.spread, '') : (hold.name ?? '');
+    const latest = rows.get(text);
+    rows.set(text, { ...(latest ?? hold), earlier: { count: (latest?.earlier?.count ?? -1) + 1, text } });
+  }
+  return [...rows.values()];
 }
 
 /** Lists the latest lost locks, however old. A change of the node's count of losses causes a read. */
 export function LatestLosses({ status }: { readonly status: NodeStatus }): JSX.Element {
-  const polled = useLosses(LOSSES_SHOWN, String(lossesIn(status)));
+  const polled = useLosses(String(lossesIn(status)));
+  const rows = polled.data && latestOfEach(polled.data.holds);
   return (
     <LossCard
       title="Latest losses"
+      aside={rows && rows.length > LOSSES_SHOWN && <small>{`${LOSSES_SHOWN} of ${rows.length} locks`}</small>}
       polled={polled}
-      rows={polled.data?.holds}
+      rows={rows?.slice(0, LOSSES_SHOWN)}
       empty="No loss is recorded."
       note={missingLossesText(status.level)}
     />
   );
 }
 
-/** Lists the lost locks whose names contain `text`. The nodes search only by prefix, so the page filters. */
-export function FoundLosses({ text }: { readonly text: string }): JSX.Element {
-  const polled = useLosses(LIMITS.maxRowsPerReport);
-  const { holds, isMore = false } = polled.data ?? {};
-  const rows = holds?.filter(({ name = '' }) => name.toLowerCase().includes(text.toLowerCase()));
+/** Lists the lost locks whose names contain the route's text. The nodes search only by prefix, so the page filters. */
+export function FoundLosses({ route }: { readonly route: Route }): JSX.Element {
+  const { text, options } = route;
+  const polled = useLosses();
+  const rows = polled.data?.holds.filter(({ name = '' }) => name.toLowerCase().includes(text.toLowerCase()));
+  const count = rows?.length ?? 0;
+  const lastPage = Math.max(1, Math.ceil(count / LOSSES_SHOWN));
+  const page = Math.min(lastPage, Math.max(1, Math.floor(Number(options.get('losses')) || 1)));
+  const [first, end] = [(page - 1) * LOSSES_SHOWN, Math.min(count, page * LOSSES_SHOWN)];
+  const turn = (step: number): void => setOptions(route, { losses: [String(page + step)] });
   return (
     <LossCard
       title={
@@ -95,42 +105,57 @@ export function FoundLosses({ text }: { readonly text: string }): JSX.Element {
           Latest losses of locks that contain <Name name={text} />
         </>
       }
+      aside={
+        lastPage > 1 && (
+          <div class="row">
+            <small>{`${first + 1} to ${end} of ${count}`}</small>
+            <button type="button" disabled={page === 1} onClick={() => turn(-1)}>
+              Later
+            </button>
+            <button type="button" disabled={page === lastPage} onClick={() => turn(1)}>
+              Earlier
+            </button>
+          </div>
+        )
+      }
       polled={polled}
-      rows={rows?.slice(0, LOSSES_SHOWN)}
-      empty={isMore ? `No such loss is among the latest ${holds?.length}.` : 'No such loss is recorded.'}
+      rows={rows?.slice(first, end)}
+      empty={polled.data?.isMore === true ? 'No such loss was found.' : 'No such loss is recorded.'}
     />
   );
 }
 
 interface LossCardProps {
-  readonly title: JSX.Element | string;
+  readonly title: ComponentChildren;
+  readonly aside: ComponentChildren;
   readonly polled: Polled<Losses>;
-  readonly rows: readonly PastHold[] | undefined;
+  readonly rows: readonly LossRow[] | undefined;
   readonly empty: string;
   readonly note?: string | undefined;
 }
 
-function LossCard({ title, polled, rows, empty, note }: LossCardProps): JSX.Element {
+function LossCard({ title, aside, polled, rows, empty, note }: LossCardProps): JSX.Element {
   const { data, atMs = 0, error } = polled;
   const notes = [
     note,
     data && data.missingNodes.length > 0 && printable(`Records of ${data.missingNodes.join(', ')} may be missing.`),
     data && error && `Not updated since ${clockText(atMs)}: ${error.message}.`,
+    data?.isMore === true && `This page has read only the latest ${data.holds.length} losses of all locks.`,
   ].filter(Boolean);
   return (
     <Card
       title={title}
-      aside={
+      aside={aside}
+      footer={
         <small>
-          for more, run <code>lockd history --lost</code>
+          {notes.join(' ')} For more, run <code>lockd history --lost</code>.
         </small>
       }
-      footer={notes.length > 0 && <small>{notes.join(' ')}</small>}
     >
       {rows === undefined ? (
         <Missing polled={polled} />
       ) : (
-        <Table rows={rows} columns={COLUMNS} keyOf={keyOf} empty={empty} />
+        <Table rows={rows} columns={COLUMNS} keyOf={lossKeyOf} empty={empty} />
       )}
     </Card>
   );

@@ -10,9 +10,9 @@ import type {
   TopRow,
 } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
 import { limiterPartOfRow } from '../../explain/limiter-state.ts';
 import { limiterPartText } from '../../explain/limiter-text.ts';
+import { roleOfOwner, roleText } from '../../explain/lock-role.ts';
 import { ownerParts } from '../../explain/owner-text.ts';
 import { durationText, latencyText, preciseDurationText } from '../../support/duration-text.ts';
 import { type DashboardStatus, type NodeSummary } from '../dashboard-status.ts';
@@ -23,19 +23,20 @@ import { LatestLosses } from './losses.tsx';
 import { ageText, Badge, Card, type Column, countText, LockLink, Missing, Name, Table } from './parts.tsx';
 import { useViewData } from './polling.ts';
 import { RefusalsChart } from './refusals-chart.tsx';
-import { linkTo } from './route.ts';
+import { linkTo, type Route, setOptions } from './route.ts';
 
 const TOP_ROWS = 10;
 const ICONS = { good: 'M4 13l5 5L20 7', warn: 'M12 4v10m0 6v.01', bad: 'M6 6l12 12M18 6L6 18' } as const;
 
 interface OverviewProps {
+  readonly route: Route;
   readonly status: DashboardStatus;
   readonly samples: readonly Sample[];
   /** False if the node no longer responds, so that `status` is old. */
   readonly isLive: boolean;
 }
 
-export function Overview({ status, samples, isLive }: OverviewProps): JSX.Element {
+export function Overview({ route, status, samples, isLive }: OverviewProps): JSX.Element {
   const points = (valueOf: (now: NodeStatus) => number | null | undefined): Point[] =>
     samples.map((each) => ({ atMs: each.atMs, value: (each.status && valueOf(each.status)) ?? undefined }));
   const [slowest, next] = disksIn(status);
@@ -50,7 +51,7 @@ export function Overview({ status, samples, isLive }: OverviewProps): JSX.Elemen
         <Chart title={diskTitle} points={points((each) => disksIn(each)[0]?.syncMs)} format={latencyText} />
       </div>
       <RefusalsChart samples={samples} />
-      <Contention />
+      <Contention route={route} />
       <LatestLosses status={status} />
       {status.usage !== undefined && <Usage usage={status.usage} />}
     </>
@@ -90,7 +91,7 @@ function commandRates(samples: readonly Sample[]): Point[] {
   });
 }
 
-function Health({ status, isLive }: Omit<OverviewProps, 'samples'>): JSX.Element {
+function Health({ status, isLive }: Pick<OverviewProps, 'status' | 'isLive'>): JSX.Element {
   const last = verdictOf(status);
   const { tone, headline, sentences }: Verdict = isLive
     ? last
@@ -182,8 +183,8 @@ function NodeItem({ name, role, tone, details }: NodeProps): JSX.Element {
   );
 }
 
-function Contention(): JSX.Element {
-  const [order, setOrder] = useState<TopOrder>('wait');
+function Contention({ route }: Pick<OverviewProps, 'route'>): JSX.Element {
+  const order: TopOrder = route.options.get('order') === 'grants' ? 'grants' : 'wait';
   const polled = useViewData(order, () => connection.request<TopReport>((id) => ['top', id, '', order, TOP_ROWS]));
   const isShown = ({ waitMs, waiting, busy }: TopRow): boolean => order === 'grants' || waitMs + waiting + busy > 0;
   const data = polled.data && {
@@ -241,7 +242,7 @@ function Contention(): JSX.Element {
         aside={
           <div class="row">
             <small>{period}</small>
-            <button type="button" onClick={() => setOrder(other)}>
+            <button type="button" onClick={() => setOptions(route, { order: [other] })}>
               Sort by {other === 'wait' ? 'wait time' : 'grants'}
             </button>
           </div>
@@ -300,7 +301,8 @@ function lockRowsOf({ names, standbys = [] }: TopReport, order: TopOrder): LockR
 function RowName({ row }: { readonly row: LockRow }): JSX.Element {
   const part = limiterPartOfRow(row);
   const untimed = row.untimed === undefined ? undefined : `${countText(row.untimed)} waiting without a timeout`;
-  const note = part === undefined ? untimed : limiterPartText(part);
+  const role = roleOfOwner(row.name, row.holder);
+  const note = part === undefined ? (role === undefined ? untimed : roleText(role)) : limiterPartText(part);
   return (
     <div class="row">
       <LockLink name={row.name} />
@@ -322,6 +324,7 @@ function Holder({ holder }: { readonly holder: HolderInfo }): JSX.Element {
   return (
     <div class="row">
       <bdi>{ownerParts(holder)[0]}</bdi>
+      {holder.identity?.pid !== undefined && <small>pid {holder.identity.pid}</small>}
       {holder.since !== undefined && <small>for {ageText(holder.since)}</small>}
     </div>
   );

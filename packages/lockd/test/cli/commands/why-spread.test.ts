@@ -1,0 +1,110 @@
+import { expect, onTestFinished, test, vi } from 'vitest';
+import * as connection from '../../../src/cli/client/connection.ts';
+import { inspect, list } from '../../../src/cli/commands/inspect.ts';
+import { why } from '../../../src/cli/commands/why.ts';
+import { Settings } from '../../../src/cli/common/settings.ts';
+import { aborted, open } from '../../with-clients/spread-fixture.ts';
+
+async function setUp(count?: number) {
+  const scene = await open(count);
+  const operator = await scene.cluster.connect();
+  vi.spyOn(connection, 'withClient').mockImplementation((_settings, use) => use(operator));
+  onTestFinished(() => void vi.restoreAllMocks());
+  const linesOf = async (command: typeof why, name: string, output = 'text'): Promise<string[]> => {
+    const printed: string[] = [];
+    const write = vi.spyOn(process.stdout, 'write').mockImplementation((text) => printed.push(String(text)) > 0);
+    await scene.cluster.advanceUntil(command(name, new Settings({ output }, {}))).finally(() => write.mockRestore());
+    return printed.join('').trim().split('\n');
+  };
+  return { ...scene, linesOf };
+}
+
+const as = (app: string) => ({ client: { metadata: { app } } });
+const matching = (...patterns: RegExp[]) => patterns.map((pattern) => expect.stringMatching(pattern));
+
+test('lockd why names the instances of a spread with their shares, and the owner of an item', async () => {
+  const { cluster, fleet, linesOf } = await setUp(5);
+  await fleet.start('a', as('one'));
+  await cluster.advance('1s');
+  await fleet.start('b', as('two'));
+  await fleet.member('a').locks.acquire('sync/3/page');
+  expect(await linesOf(why, 'app/sync')).toEqual(
+    matching(
+      /^app\/sync is a spread of 5 items over 2 instances\.$/,
+      /^The shares are uneven/,
+      /app=one.* owns 5 items\.$/,
+      /app=two.* owns 0 items\.$/,
+    ),
+  );
+  await cluster.advance('35s');
+  const { spread } = JSON.parse((await linesOf(why, 'app/sync', 'json')).join(''));
+  expect(spread).toMatchObject({ listed: 5, heldByOthers: 0, members: [{ owned: 3 }, { owned: 2, awaited: 0 }] });
+  const [id] = fleet.member('b').spread.owned;
+  expect(await linesOf(why, `app/sync/${id}`)).toEqual(
+    matching(/^app\/sync\/\d is an item of the spread app\/sync, owned for .* by [^=]*app=two[^=]*\.$/),
+  );
+  expect((await linesOf(list, 'app/sync')).join('\n')).toMatch(
+    /0 waiting, spread; .*0 waiting, item of the spread app/s,
+  );
+});
+
+test('lockd why counts the items without an owner, and explains one', async () => {
+  const { cluster, fleet, linesOf } = await setUp(3);
+  await fleet.start('a', { work: (id, term) => (id === 1 ? Promise.reject(new Error('broken')) : aborted(term)) });
+  await cluster.advance('2s');
+  expect((await linesOf(why, 'app/sync'))[1]).toMatch(/^1 item has no owner.*onError/);
+  expect(await linesOf(why, 'app/sync/1')).toEqual(matching(/^app\/sync\/1 has no owner in the spread app\/sync\./));
+});
+
+test('lockd why shows the items that wait for an instance which is no member', async () => {
+  const { cluster, fleet, linesOf, a: old } = await setUp(2);
+  await old.acquire('sync/0');
+  await fleet.start('a');
+  await cluster.advance('1s');
+  expect((await linesOf(why, 'app/sync')).slice(1)).toEqual(
+    matching(/^1 item is held by a client that is no member/, /owns 1 item, and waits for 1 more\.$/),
+  );
+  expect((await linesOf(why, 'app/sync/0'))[1]).toMatch(/^1 instance is waiting/);
+});
+
+test('lockd why counts all items although long metadata does not fit into the list of their locks', async () => {
+  const { cluster, fleet, linesOf } = await setUp(100);
+  await fleet.start('a', as('x'.repeat(4000)));
+  await cluster.advance('1s');
+  expect(await linesOf(why, 'app/sync')).toEqual(matching(/of 100 items/, /owns 100 items\.$/));
+});
+
+test('an ID with slashes does not hide its spread', async () => {
+  const { cluster, a, linesOf } = await setUp();
+  a.spread('eu/sync', { items: ['acme/shop'] }, (_, term) => aborted(term));
+  await cluster.advance('1s');
+  expect((await linesOf(why, 'app/eu/sync/acme/shop'))[0]).toContain('is an item of the spread app/eu/sync, owned');
+  expect((await linesOf(why, 'app/eu/sync/acme/blog'))[0]).toContain('has no owner in the spread app/eu/sync.');
+});
+
+test('an election is called one, and a lock with an endless waiter is not', async () => {
+  const { cluster, a, b, linesOf } = await setUp();
+  for (const locks of [a, b]) {
+    void locks.election('poller').run({ metadata: { url: 'http://a' } }, aborted);
+    locks.withLock('deploy', { wait: Number.POSITIVE_INFINITY }, aborted).catch(() => {});
+  }
+  await cluster.advance('1s');
+  expect(await linesOf(why, 'app/poller')).toEqual(
+    matching(/^app\/poller is an election, led for .* by .*url=/, /^1 candidate is waiting; the first/),
+  );
+  expect(await linesOf(inspect, 'app/poller')).toContain('  election');
+  expect([await linesOf(why, 'app/poller'), await linesOf(inspect, 'app/poller')].join()).not.toContain('lockd.');
+  expect((await linesOf(why, 'app/deploy'))[0]).toMatch(/^app\/deploy is held/);
+});
+
+test('the mark of an election shows neither in leader() nor in errors, and takes no room from metadata', async () => {
+  const { cluster, a, b } = await setUp();
+  const full = Object.fromEntries(Array.from({ length: 32 }, (_, key) => [`key${key}`, 'value']));
+  for (const [name, metadata] of Object.entries({ none: undefined, some: { url: 'http://a' }, full })) {
+    void a.election(name).run({ metadata }, aborted);
+    await cluster.advance(1);
+    expect((await b.election(name).leader())?.metadata).toStrictEqual(metadata);
+    expect((await b.election(name).observe().next()).value.metadata).toStrictEqual(metadata);
+  }
+  await expect(b.acquire('none', { wait: 0 })).rejects.toThrow(/held by session \d+$/);
+});
