@@ -14,6 +14,7 @@ import { canSign, pemIn, TestAuthority } from '../support/certificates.ts';
 import { HttpClient } from '../support/http-client.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { runMain } from '../support/run-main.ts';
+import { aborted } from '../with-clients/spread-fixture.ts';
 import { accessText, type Entries, tokenOf } from './access-fixture.ts';
 
 const ENTRIES = {
@@ -67,6 +68,22 @@ test('a scheduled job needs only the "use" right for its name, and reports a mis
     ticksOf(await billing.inspect('billing:invoices')).find(({ state }) => state === 'finished');
   expect(await until('a tick', finished)).toMatchObject({ runs: [{ host: hostname(), pid: process.pid }] });
   expect(errors[0]).toMatchObject({ code: 'LOCKD_UNAUTHORIZED', message: expect.stringContaining('secret:invoices') });
+});
+
+test('a spread needs only the "use" right for its name, and reports a missing right to onError', async () => {
+  const { client } = await setUp(1, {}, { billing: { use: ['billing/'], quota: 10_000 } });
+  const errors: unknown[] = [];
+  const join = (locks: LockClient, name: string) =>
+    locks.spread(name, { items: [1, 2, 3], onError: (error) => errors.push(error) }, (_, term) => aborted(term));
+  const [plain, prefixed] = [await client('billing'), await client('billing', { prefix: 'billing/' })];
+  const first = join(plain, 'billing/sync');
+  await until('the first owner', () => first.owned.length === 3);
+  const second = join(prefixed, 'sync');
+  await first.stop();
+  await until('the second owner', () => second.owned.length === 3);
+  expect(errors).toEqual([]);
+  join(plain, 'search/sync');
+  expect(await until('the refusal', () => errors[0])).toMatchObject({ code: 'LOCKD_UNAUTHORIZED' });
 });
 
 test('a permission error shows the lock name with the client’s prefix, as the access file must list it', async () => {

@@ -1,5 +1,6 @@
 import { type HeldLock, type LockClient, LockLost } from '@lockd/client';
 import { AS_IN_BROWSER } from '@lockd/client/for-embed';
+import { createShutdown } from 'lockd/shutdown';
 import type { TestCluster } from 'lockd/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { ignore, like, range } from './each-fixture.ts';
@@ -310,6 +311,19 @@ test('the client of embed() spreads, and close() ends its terms and frees all lo
   expect(reasons).toMatchObject([{ reason: 'client-closed' }]);
   expect(await a.list()).toEqual([]);
   expect(() => locks.spread('sync', { items: [] }, ignore)).toThrow(/closed/);
+});
+
+test('items run until createShutdown has stopped the workers, and then move when their functions have returned', async () => {
+  const { cluster, fleet, warnings } = await open(4);
+  await fleet.start('a', { work: (_, term) => aborted(term).then(() => cluster.sleep('2s')) });
+  await fleet.start('b');
+  const stopWorkers = () => cluster.sleep('1s');
+  const closed = createShutdown({ client: fleet.member('a').locks, servers: [], stopWorkers, requestDrain: '1h' })();
+  await cluster.advance(500);
+  expect(fleet.member('a').spread.owned).toHaveLength(4);
+  await cluster.advanceUntil(closed);
+  await cluster.advance(10);
+  expect([fleet.shares, fleet.starts.length, fleet.errors, warnings()]).toEqual([{ b: 4 }, 8, [], []]);
 });
 
 test.each<[unknown, RegExp]>([
