@@ -2,7 +2,7 @@
 FROM node:26-bookworm-slim AS build
 WORKDIR /source
 COPY . .
-RUN node scripts/prepare.mjs && node deploy/image.mjs /image
+RUN node scripts/prepare.ts && node deploy/image.mjs /image
 
 FROM node:26-bookworm-slim
 COPY --from=build /image /opt/lockd

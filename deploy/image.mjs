@@ -2,7 +2,7 @@
 import { chmodSync, cpSync, readdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { prepareRoot } from '../scripts/package/prepare.mjs';
+import { prepareRoot } from '../scripts/package/prepare.ts';
 
 const [folder] = process.argv.slice(2);
 if (folder === undefined) {

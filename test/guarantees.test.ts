@@ -1,6 +1,6 @@
 /** A test that would fail if a guarantee were false ends its title with that guarantee's tag. */
 import { expect, test } from 'vitest';
-import { filesTesting, sectionsOf } from '../scripts/lib/guarantees.mjs';
+import { filesTesting, sectionsOf } from '../scripts/lib/guarantees.ts';
 import { readRepository } from './architecture/repository.ts';
 import { type Outline, outlineOf } from './architecture/source-file.ts';
 import { full } from './setup/selection.ts';

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { aliasOf, entriesOf, exportsOf, publicPackages } from '../scripts/package/contents.mjs';
+import { aliasOf, entriesOf, exportsOf, publicPackages } from '../scripts/package/contents.ts';
 
 test('typesVersions lists every entry point of the published package', () => {
   const text = readFileSync(new URL('../package.json', import.meta.url), 'utf8');

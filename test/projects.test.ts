@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { root } from '../scripts/lib/root.mjs';
+import { root } from '../scripts/lib/root.ts';
 
 function filesOf(project: string): string {
   const args = ['--project', join(root, `tsconfig.${project}.json`), '--listFilesOnly'];

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { findBreaks } from '../tools/released-types/compare.mjs';
+import { findBreaks } from '../tools/released-types/compare.ts';
 
 const RELEASED = `
 export interface Options { name: string; mode?: 'sync'; wait?: number | string; onLost?(event: { at: number }): void }

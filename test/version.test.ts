@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import manifest from '../package.json' with { type: 'json' };
-import { isVersion, withVersion } from '../scripts/lib/version.mjs';
-import { LAST_RELEASE } from '../tools/testkit/index.js';
+import { isVersion, withVersion } from '../scripts/lib/version.ts';
+import { LAST_RELEASE } from '../tools/testkit/index.ts';
 import { readRepository } from './architecture/repository.ts';
 
 const repository = readRepository();
@@ -51,6 +51,6 @@ test.each(['1.0', '01.0.0', '1.0.0-', '1.0.0-rc..1', '1.0.0-rc.01', '1.0.0rc1', 
 
 test('the release from which the changelog upgrades is the one that the tests keep', () => {
   const [, from] = /upgrade\S* from (\S+?)[.,]?\s/.exec(repository.get('CHANGELOG.md') ?? '') ?? [];
-  expect(from, 'run node scripts/keep-release.mjs COMMIT for that release').toBe(LAST_RELEASE.version);
+  expect(from, 'run node scripts/keep-release.ts COMMIT for that release').toBe(LAST_RELEASE.version);
   expect(existsSync(new URL(`../packages/lockd/test/cluster/data/${from}.tar.gz`, import.meta.url))).toBe(true);
 });

@@ -44,7 +44,7 @@ jobs:
         with:
           node-version: 26
           package-manager-cache: false
-      - run: node scripts/first-steps.mjs
+      - run: node scripts/first-steps.ts
         working-directory: my projects/lockd
 
   alpine:
@@ -55,7 +55,7 @@ jobs:
         with:
           persist-credentials: false
       # Not the job's `container`, because on Arm the runner cannot start JavaScript actions in Alpine.
-      - run: docker run --rm --init --volume "$PWD:/lockd" --workdir /lockd node:26-alpine node scripts/first-steps.mjs
+      - run: docker run --rm --init --volume "$PWD:/lockd" --workdir /lockd node:26-alpine node scripts/first-steps.ts
 
   checks:
     uses: ./.github/workflows/checks.yml

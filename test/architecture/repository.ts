@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { repositoryFiles } from '../../scripts/lib/repository.mjs';
+import { repositoryFiles } from '../../scripts/lib/repository.ts';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 

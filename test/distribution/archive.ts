@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
-import { asLockd } from '../../scripts/package/contents.mjs';
+import { asLockd } from '../../scripts/package/contents.ts';
 
 /** The folder with the npm archives, which test/setup/archives.ts packs once for all distribution tests. */
 export const archives = process.env['TESTED_ARCHIVES'] as string;

@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { installedServers, startServer } from '../../examples/databases/src/servers.ts';
-import { execute } from '../../scripts/installs/execute.mjs';
-import { write } from '../../scripts/installs/programs.mjs';
-import { readJson } from '../../scripts/lib/root.mjs';
-import { publicPackages } from '../../scripts/package/contents.mjs';
-import { Release, reservePorts } from '../../tools/testkit/index.js';
+import { readJson } from '../../scripts/lib/root.ts';
+import { execute } from '../../scripts/lib/run.ts';
+import { publicPackages } from '../../scripts/package/contents.ts';
+import { Release, reservePorts } from '../../tools/testkit/index.ts';
 import { installable } from './archive.ts';
+import { write } from './installs/programs.ts';
 
 const TOOLS = [
   // The older two patch `http`, and the newer two patch sockets.

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Release, reservePorts, Subprocess, until } from '../../tools/testkit/index.js';
+import { Release, reservePorts, Subprocess, until } from '../../tools/testkit/index.ts';
 import { archive } from './archive.ts';
 
 const APP = fileURLToPath(new URL('busy-process-app.mjs', import.meta.url));

@@ -18,8 +18,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, test } from 'vitest';
 import { connect } from '../../packages/client/src/index.ts';
-import { root } from '../../scripts/lib/root.mjs';
-import { reservePorts, Subprocess, until, waitFor } from '../../tools/testkit/index.js';
+import { root } from '../../scripts/lib/root.ts';
+import { reservePorts, Subprocess, until, waitFor } from '../../tools/testkit/index.ts';
 import { pages, snippetsOf } from '../documentation/pages.ts';
 
 const NOBODY = 65_534;

@@ -12,13 +12,13 @@ import { json, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { execute } from '../../scripts/installs/execute.mjs';
-import { binary, write } from '../../scripts/installs/programs.mjs';
-import { root } from '../../scripts/lib/root.mjs';
-import { firstUnlessFull, jsonLines, lockd, reservePorts, Subprocess } from '../../tools/testkit/index.js';
+import { root } from '../../scripts/lib/root.ts';
+import { execute } from '../../scripts/lib/run.ts';
+import { firstUnlessFull, jsonLines, lockd, reservePorts, Subprocess } from '../../tools/testkit/index.ts';
 import { installable } from './archive.ts';
 import { fastifyStartFlags, GUIDE_PROGRAMS } from './framework-shutdown/guide-programs.mjs';
 import { TYPED_PROGRAMS } from './framework-shutdown/typed-programs.mjs';
+import { binary, write } from './installs/programs.ts';
 
 const HOST = '127.0.0.1';
 const SECRET = 's'.repeat(32);

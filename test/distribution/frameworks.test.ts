@@ -17,7 +17,7 @@ import {
   type ServerProgram,
   startServer,
 } from '../../examples/databases/src/servers.ts';
-import { freePorts, jsonLines, lockd, neighbouringPorts, Subprocess, until } from '../../tools/testkit/index.js';
+import { freePorts, jsonLines, lockd, neighbouringPorts, Subprocess, until } from '../../tools/testkit/index.ts';
 import { codeSpansOf, pages } from '../documentation/pages.ts';
 import { installable } from './archive.ts';
 

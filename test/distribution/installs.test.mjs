@@ -8,13 +8,13 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { inChromium } from '../../scripts/installs/chromium.mjs';
-import { execute } from '../../scripts/installs/execute.mjs';
-import { managers, npm } from '../../scripts/installs/managers.mjs';
-import { programs, TOOLS } from '../../scripts/installs/programs.mjs';
-import { root } from '../../scripts/lib/root.mjs';
-import { reservePorts, Subprocess } from '../../tools/testkit/index.js';
+import { root } from '../../scripts/lib/root.ts';
+import { execute } from '../../scripts/lib/run.ts';
+import { reservePorts, Subprocess } from '../../tools/testkit/index.ts';
 import { archive, archiveNames, archives } from './archive.ts';
+import { inChromium } from './installs/chromium.ts';
+import { managers, npm } from './installs/managers.ts';
+import { programs, TOOLS } from './installs/programs.ts';
 
 const everything = process.env.INSTALLS_ALL === '1';
 /** The timeout is long because each test installs lockd with every package manager. */

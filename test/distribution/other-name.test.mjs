@@ -5,13 +5,13 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { execute } from '../../scripts/installs/execute.mjs';
-import { binary, write } from '../../scripts/installs/programs.mjs';
-import { repositoryFiles } from '../../scripts/lib/repository.mjs';
-import { readJson, root } from '../../scripts/lib/root.mjs';
-import { withVersion } from '../../scripts/lib/version.mjs';
-import { publicPackages, publishedNameOf } from '../../scripts/package/contents.mjs';
-import { reservePorts } from '../../tools/testkit/index.js';
+import { repositoryFiles } from '../../scripts/lib/repository.ts';
+import { readJson, root } from '../../scripts/lib/root.ts';
+import { execute } from '../../scripts/lib/run.ts';
+import { withVersion } from '../../scripts/lib/version.ts';
+import { publicPackages, publishedNameOf } from '../../scripts/package/contents.ts';
+import { reservePorts } from '../../tools/testkit/index.ts';
+import { binary, write } from './installs/programs.ts';
 
 const NAME = '@example/locks';
 const VERSION = '1.0.0-rc.1';

@@ -6,13 +6,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { describe, expect, test } from 'vitest';
-import { write } from '../../scripts/installs/programs.mjs';
-import { runInstalled } from '../../scripts/lib/installed.mjs';
-import { readJson, root } from '../../scripts/lib/root.mjs';
-import { quietTool } from '../../scripts/lib/run.mjs';
-import { publicPackages } from '../../scripts/package/contents.mjs';
-import { replacements } from '../../scripts/package/replacements.mjs';
+import { readJson, root } from '../../scripts/lib/root.ts';
+import { execute } from '../../scripts/lib/run.ts';
+import { publicPackages } from '../../scripts/package/contents.ts';
+import { replacements } from '../../scripts/package/replacements.ts';
 import { archiveNames, archives, archive as lockdArchive } from './archive.ts';
+import { binary, write } from './installs/programs.ts';
+import { runInstalled } from './installs/unpacked.ts';
 
 test('packing produces one npm archive for each public package', () => {
   expect(archiveNames).toHaveLength(publicPackages.length);
@@ -97,7 +97,7 @@ describe.each(archiveNames)('%s', (file) => {
   });
 
   test('each npm archive passes publint', async () => {
-    expect(await quietTool('publint', ['--strict', archive])).toBe(0);
+    await execute(binary(root, 'publint'), ['--strict', archive]);
   });
 });
 

@@ -6,9 +6,9 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, trunc
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { bundle } from '../../scripts/package/bundle.mjs';
-import { publicPackages } from '../../scripts/package/contents.mjs';
-import { Release, reservePorts, Subprocess, until, WAIT_MS } from '../../tools/testkit/index.js';
+import { bundle } from '../../scripts/package/bundle.ts';
+import { publicPackages } from '../../scripts/package/contents.ts';
+import { Release, reservePorts, Subprocess, until, WAIT_MS } from '../../tools/testkit/index.ts';
 import { archive } from './archive.ts';
 
 const THIS = 'this build';

@@ -2,10 +2,10 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { execute } from '../../scripts/installs/execute.mjs';
-import { repositoryFiles } from '../../scripts/lib/repository.mjs';
-import { root } from '../../scripts/lib/root.mjs';
-import { HANG_MS } from '../../tools/testkit/index.js';
+import { repositoryFiles } from '../../scripts/lib/repository.ts';
+import { root } from '../../scripts/lib/root.ts';
+import { execute } from '../../scripts/lib/run.ts';
+import { HANG_MS } from '../../tools/testkit/index.ts';
 import { archiveNames } from './archive.ts';
 
 /**

@@ -8,10 +8,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { execute } from '../../scripts/installs/execute.mjs';
-import { binary, write } from '../../scripts/installs/programs.mjs';
-import { firstUnlessFull, HANG_MS, jsonLines, reservePorts, Subprocess } from '../../tools/testkit/index.js';
+import { execute } from '../../scripts/lib/run.ts';
+import { firstUnlessFull, HANG_MS, jsonLines, reservePorts, Subprocess } from '../../tools/testkit/index.ts';
 import { installable } from './archive.ts';
+import { binary, write } from './installs/programs.ts';
 import { guideProgram, NEXT_EXAMPLE, nextProgram } from './restarts/programs.mjs';
 
 const FIXTURES = join(import.meta.dirname, 'restarts');

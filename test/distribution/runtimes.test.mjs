@@ -4,11 +4,11 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, test } from 'vitest';
-import { execute } from '../../scripts/installs/execute.mjs';
-import { binary, write } from '../../scripts/installs/programs.mjs';
-import { root } from '../../scripts/lib/root.mjs';
-import { reservePorts } from '../../tools/testkit/index.js';
+import { root } from '../../scripts/lib/root.ts';
+import { execute } from '../../scripts/lib/run.ts';
+import { reservePorts } from '../../tools/testkit/index.ts';
 import { installable } from './archive.ts';
+import { binary, write } from './installs/programs.ts';
 
 const TOOLS = ['bun@1.5', 'deno@2.9'];
 const OFFLINE = { DENO_NO_UPDATE_CHECK: '1', DO_NOT_TRACK: '1' };

@@ -4,8 +4,8 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { execute } from '../../scripts/installs/execute.mjs';
-import { reservePorts, Subprocess, until } from '../../tools/testkit/index.js';
+import { execute } from '../../scripts/lib/run.ts';
+import { reservePorts, Subprocess, until } from '../../tools/testkit/index.ts';
 import { pages, snippetsOf } from '../documentation/pages.ts';
 import { installable } from './archive.ts';
 

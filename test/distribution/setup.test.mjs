@@ -3,8 +3,8 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeF
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { execute } from '../../scripts/installs/execute.mjs';
-import { root } from '../../scripts/lib/root.mjs';
+import { root } from '../../scripts/lib/root.ts';
+import { execute } from '../../scripts/lib/run.ts';
 
 let folder;
 beforeEach(() => {
@@ -36,6 +36,7 @@ test.each([0, 1])(
   'a slow installation is announced, and shows pnpm’s output only if it fails (exit code %i)',
   (code) => {
     cpSync(join(root, 'scripts/lib'), join(folder, 'scripts/lib'), { recursive: true });
+    write(folder, { type: 'module' });
     write(join(folder, 'tools'), { packageManager: 'pnpm' });
     for (const name of ['pnpm-lock.yaml', 'pnpm-workspace.yaml']) writeFileSync(join(folder, name), '');
     writeFileSync(
@@ -43,7 +44,7 @@ test.each([0, 1])(
       `#!/bin/sh\nmkdir node_modules\necho '[WARN] from pnpm'\nsleep 2\nexit ${code}\n`,
       { mode: 0o755 },
     );
-    const program = "import('./scripts/lib/setup.mjs').then(({ install }) => install()).then(process.exit)";
+    const program = "import('./scripts/lib/setup.ts').then(({ install }) => install()).then(process.exit)";
     const env = { ...process.env, PATH: `${folder}${delimiter}${process.env.PATH}` };
 
     const { status, stdout, stderr } = spawnSync(process.execPath, ['-e', program], {

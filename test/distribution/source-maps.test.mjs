@@ -6,9 +6,9 @@ import { SourceMap } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { root } from '../../scripts/lib/root.mjs';
-import { aliasOf, fileNameOf, publicPackages } from '../../scripts/package/contents.mjs';
-import { SOURCE_MAPS_FILE } from '../../scripts/package/source-maps.mjs';
+import { root } from '../../scripts/lib/root.ts';
+import { aliasOf, fileNameOf, publicPackages } from '../../scripts/package/contents.ts';
+import { SOURCE_MAPS_FILE } from '../../scripts/package/source-maps.ts';
 import { archives } from './archive.ts';
 
 const FRAME = /(package\/packages\/\S+\.ts):(\d+):(\d+)/;

@@ -18,8 +18,8 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { root } from '../../scripts/lib/root.mjs';
-import { HANG_MS, machines, until, WAIT_MS, whyNoMachines } from '../../tools/testkit/index.js';
+import { root } from '../../scripts/lib/root.ts';
+import { HANG_MS, machines, until, WAIT_MS, whyNoMachines } from '../../tools/testkit/index.ts';
 import { codeSpansOf, pages, snippetsOf } from '../documentation/pages.ts';
 import { archive, installable } from './archive.ts';
 

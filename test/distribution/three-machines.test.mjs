@@ -17,8 +17,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { root } from '../../scripts/lib/root.mjs';
-import { machines, Release, until, whyNoMachines } from '../../tools/testkit/index.js';
+import { root } from '../../scripts/lib/root.ts';
+import { machines, Release, until, whyNoMachines } from '../../tools/testkit/index.ts';
 import { archive } from './archive.ts';
 
 /** Only guards against a hang. */

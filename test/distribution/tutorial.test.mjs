@@ -14,8 +14,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { root } from '../../scripts/lib/root.mjs';
-import { until as poll, reservePorts } from '../../tools/testkit/index.js';
+import { root } from '../../scripts/lib/root.ts';
+import { until as poll, reservePorts } from '../../tools/testkit/index.ts';
 import { installable } from './archive.ts';
 
 const STEP_TIMEOUT_MS = 120_000;

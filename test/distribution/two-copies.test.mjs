@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { execute } from '../../scripts/installs/execute.mjs';
-import { Release, reservePorts } from '../../tools/testkit/index.js';
+import { execute } from '../../scripts/lib/run.ts';
+import { Release, reservePorts } from '../../tools/testkit/index.ts';
 import { archive } from './archive.ts';
 
 const APP = fileURLToPath(new URL('two-copies-app.mjs', import.meta.url));

@@ -8,11 +8,11 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { installedServers, startServer } from '../../examples/databases/src/servers.ts';
-import { execute } from '../../scripts/installs/execute.mjs';
-import { binary, write } from '../../scripts/installs/programs.mjs';
-import { root } from '../../scripts/lib/root.mjs';
-import { jsonLines, reservePorts, Subprocess, until } from '../../tools/testkit/index.js';
+import { root } from '../../scripts/lib/root.ts';
+import { execute } from '../../scripts/lib/run.ts';
+import { jsonLines, reservePorts, Subprocess, until } from '../../tools/testkit/index.ts';
 import { installable } from './archive.ts';
+import { binary, write } from './installs/programs.ts';
 
 const GUIDE = readFileSync(join(root, 'docs/guides/web-service.md'), 'utf8');
 const MONITORING = readFileSync(join(root, 'docs/operate/monitoring.md'), 'utf8');

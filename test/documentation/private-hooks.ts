@@ -193,5 +193,5 @@ export const PRIVATE_HOOKS: readonly { readonly hook: string; readonly source: s
   // The open write-ahead file of `LevelDB`
   { hook: 'LevelDB', source: 'packages/raft/src/log/log-room.ts', check: 'packages/raft/test/log/log-room.test.ts' },
   // The loaders of `classic-level` and msgpackr, and the `require` calls of ws
-  { hook: 'classic-level', source: 'scripts/package/replacements.mjs', check: 'test/distribution/packages.test.mjs' },
+  { hook: 'classic-level', source: 'scripts/package/replacements.ts', check: 'test/distribution/packages.test.mjs' },
 ];

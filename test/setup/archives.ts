@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { packInto } from '../../scripts/package/archive.mjs';
+import { packInto } from '../../scripts/package/archive.ts';
 
 /** Packs the packages as for a release, unless TESTED_ARCHIVES names a folder with those of one. */
 export async function setup(): Promise<(() => void) | undefined> {

@@ -1,6 +1,6 @@
 import { matchesGlob, relative } from 'node:path';
 import type { TestProject } from 'vitest/node';
-import { prepareCommand } from '../../scripts/package/prepare.mjs';
+import { prepareCommand } from '../../scripts/package/prepare.ts';
 import { withBundle } from './selection.ts';
 
 /**

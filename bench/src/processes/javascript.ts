@@ -1,7 +1,9 @@
 /** JavaScript for the processes whose start or memory is measured. Loading TypeScript would add to both. */
+
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { buildSync } from 'esbuild';
+import { prepareCommand } from '../../../scripts/package/prepare.ts';
 
 const SOURCES = join(import.meta.dirname, '..');
 /** As deep as the testkit, which a program may contain, and which finds the repository from its own place. */
@@ -25,8 +27,6 @@ export function compiledProgram(source: string): string {
 }
 
 /** Bundles lockd as for publishing, and resolves to the path of its command. */
-export async function bundledCommand(): Promise<string> {
-  const script = new URL('../../../scripts/package/prepare.mjs', import.meta.url).href;
-  const { prepareCommand } = (await import(script)) as { readonly prepareCommand: () => Promise<string> };
+export function bundledCommand(): Promise<string> {
   return (command ??= prepareCommand());
 }

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { root } from '../../../scripts/lib/root.mjs';
+import { root } from '../../../scripts/lib/root.ts';
 import { pages, snippetsOf } from '../../documentation/pages.ts';
 
 const GUIDE = 'docs/guides/shutdown.md';

@@ -1,4 +1,4 @@
-// The module `#status-page`, which scripts/package/web-pages.mjs generates from the folder `browser`.
+// The module `#status-page`, which scripts/package/web-pages.ts generates from the folder `browser`.
 
 /** The whole page, with its script and style inline. */
 export declare const HTML: string;

@@ -6,7 +6,7 @@ import { builtPackage } from '../support/embedded.ts';
 import { archivesIn, expectLocks, expectRecords, unpack } from '../support/kept-state.ts';
 import { processWarnings } from './helpers.ts';
 
-/** The options with which `scripts/lib/keep-embedded-instance.mjs` has created each kind of data directory. */
+/** The options with which `scripts/lib/keep-embedded-instance.ts` has created each kind of data directory. */
 const MODES: Readonly<Record<string, (port: number) => EmbedOptions>> = {
   'this-machine': () => ({ peers: 'this-machine' }),
   member: (port) => ({

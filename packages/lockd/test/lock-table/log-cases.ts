@@ -1,5 +1,5 @@
 /**
- * The logs that `node scripts/keep-logs.mjs` records. Tests replay the recorded bytes, and a release's log is recorded
+ * The logs that `node scripts/keep-logs.ts` records. Tests replay the recorded bytes, and a release's log is recorded
  * only once. So to cover more, add a case with a new name instead of changing one.
  */
 import * as fc from 'fast-check';

@@ -26,7 +26,7 @@ describe.each(LEVELS)('a log of format %i', (level) => {
 
   test('is recorded for every case', () => {
     const missing = [...logCases(level).keys()].filter((name) => logOf(name) === undefined);
-    expect(missing, 'run node scripts/keep-logs.mjs').toEqual([]);
+    expect(missing, 'run node scripts/keep-logs.ts').toEqual([]);
   });
 
   test.for(logs)('gives the recorded responses and state hashes: $name', ({ steps, results }) => {
@@ -38,7 +38,7 @@ describe.each(LEVELS)('a log of format %i', (level) => {
 
   test.for(decided)('gives other results if the rule %s is inverted', (rule) => {
     const { steps = [], results } = logOf(rule) ?? {};
-    expect(results, 'add a case to log-cases.ts, and run node scripts/keep-logs.mjs').toBeDefined();
+    expect(results, 'add a case to log-cases.ts, and run node scripts/keep-logs.ts').toBeDefined();
     invert(rule);
     expect(replay(tableAt(FIRST_LEVEL), steps)).not.toEqual(results);
   });

@@ -1,6 +1,6 @@
 /**
  * The files `fixtures/level-N.jsonl.gz`. Each line is one log of a cluster at that level, with the results that the
- * code of a release gave for it. `node scripts/keep-logs.mjs` writes them.
+ * code of a release gave for it. `node scripts/keep-logs.ts` writes them.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';

@@ -1,4 +1,4 @@
-/** The archives that `scripts/keep-release.mjs` creates, and the checks that a cluster has their state. */
+/** The archives that `scripts/keep-release.ts` creates, and the checks that a cluster has their state. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -46,7 +46,7 @@ export function unpack(archive: URL): KeptState {
   return { folder, names, ...records };
 }
 
-/** Returns the locks of one kind, as `scripts/lib/keep-state.mjs` names it. */
+/** Returns the locks of one kind, as `scripts/lib/keep-state.ts` names it. */
 export function locksOf({ names }: Pick<KeptState, 'names'>, kind: string): NameInfo[] {
   return names.filter(({ name }) => name.endsWith(`: ${kind}`));
 }

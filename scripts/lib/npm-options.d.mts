@@ -1,5 +1,0 @@
-export function optionsKeptByNpm(
-  program: readonly string[],
-  args: readonly string[],
-  env?: NodeJS.ProcessEnv,
-): string | undefined;

@@ -1,1 +1,0 @@
-export function packInto(folder: string): Promise<void>;

@@ -1,1 +1,0 @@
-export function prepareCommand(): Promise<string>;

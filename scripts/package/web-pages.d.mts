@@ -1,1 +1,0 @@
-export function buildWebPages(): Promise<void>;

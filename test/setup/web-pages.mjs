@@ -1,6 +1,0 @@
-import { buildWebPages } from '../../scripts/package/web-pages.mjs';
-
-/** Builds the dashboard and the test report page, because sources import them as generated modules. */
-export async function setup() {
-  await buildWebPages();
-}
