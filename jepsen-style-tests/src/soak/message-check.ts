@@ -97,9 +97,7 @@ export class MessageCheck {
       return;
     // A session outlasts two thirds of its TTL without contact, so no brief fault explains its loss.
     const isEarlyLoss = kind === 'event lost' && atNs - (this.#servedNs.get(nameOf(by)) ?? -Infinity) < this.#ttlNs / 2;
-    // The election's function passes on the error of its release.
-    const isOfRelease = kind === 'warning LOCKD_UNHANDLED_ERROR' && message.text.includes('the session ended before');
-    const causes = isEarlyLoss ? undefined : EXPLAINED_BY[isOfRelease ? 'error LOCKD_SESSION_EXPIRED' : kind];
+    const causes = isEarlyLoss ? undefined : EXPLAINED_BY[kind];
     if (causes?.some((cause) => this.#active.includes(cause) || atNs < (this.#untilNs.get(cause) ?? 0))) return;
     // The rate limit has delayed this warning, so its fault may be over.
     if (message.text.includes('since the last warning') && causes?.some((cause) => this.#untilNs.has(cause))) return;

@@ -72,7 +72,11 @@ export class Workload {
       this.#lane(3000, () => this.#pauseAndResume()),
     ];
     void this.#lane(1000, () =>
-      locks.election('poller').run((term) => this.#work(term, stretch * TERM_MS).then(() => term.release())),
+      locks.election('poller').run(async (term) => {
+        await this.#work(term, stretch * TERM_MS);
+        // A release can fail in an outage, like the calls of a lane.
+        await term.release().catch((error: unknown) => parts.journal(messageOf('error', error)));
+      }),
     );
     void this.#lane(500, () => this.#runLoop());
   }
