@@ -66,6 +66,7 @@ export const full = [
 
   // Repeats with the last release, at a larger size, in a browser, or with real processes instead of simulated ones.
   'bench/test/limits.slow.test.ts',
+  'examples/billing/test/story.test.ts',
   'examples/inventory/test/story.test.ts',
   'examples/nightly-job/test/story.test.ts',
   'examples/rate-limit/test/story.test.ts',

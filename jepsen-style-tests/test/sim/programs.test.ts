@@ -206,12 +206,17 @@ describe('a call of each', () => {
   };
   const deploy = { close: { drain: 1000 }, closesAfterMs: 300 };
   const retry = { fails: 'in its first run', runsNow: true, itemMs: 0, options: { key: 'monday' } };
+  const retries = { fails: 'always', itemMs: 0, options: { retry: { attempts: 2, delay: 100 } } };
+  const rerun = { fails: 'in its first run', itemMs: 0, rerunAfterMs: 2500 };
   const run = (changes: object) => runProgram(program(0, [0, { ...step, ...changes }], [0, { call: 'sleep', ms: 0 }]));
 
   test.each([
     ['is handed over', { ...deploy, list: 'async generator', nestsOnce: true }],
     ['follows a signal that close() aborts', { ...deploy, close: { drain: 0 }, follows: 'tick' }],
     ['is retried after a failed item', { ...retry, nestsOnce: true }],
+    ['retries its items', retries],
+    ['takes retry from its schedule', { ...retries, options: {}, scheduleRetries: true }],
+    ['is finished by a rerun', rerun],
   ])('violates no guarantee if it %s', async (_, changes) => {
     await expect(run(changes)).resolves.toBeUndefined();
   });
@@ -262,6 +267,12 @@ describe('a call of each', () => {
         each(name, list, options, (item, lock) => body(item, Object.assign(lock, { idempotencyKey: `${++count}` }))),
     ],
     [
+      'makes one attempt too many',
+      'retry keeps its attempts',
+      retries,
+      (each, name, list, options, body) => each(name, list, { ...options, retry: { attempts: 3, delay: 100 } }, body),
+    ],
+    [
       'reads on after close()',
       'each stops at close()',
       deploy,
@@ -288,6 +299,20 @@ describe('a call of each', () => {
       return client;
     });
     await expect(run(changes)).rejects.toMatchObject({ promise });
+  });
+
+  test('that a second rerun repeats violates "a tick that has succeeded is not rerun"', async () => {
+    // oxlint-disable-next-line typescript/unbound-method -- it is applied to the cluster below
+    const { connect } = TestCluster.prototype;
+    vi.spyOn(TestCluster.prototype, 'connect').mockImplementation(async function (this: TestCluster, given) {
+      const client = await connect.call(this, given);
+      const request = client.rerunSchedule.bind(client);
+      vi.spyOn(client, 'rerunSchedule').mockImplementation((name, options) =>
+        request(name, { ...options, force: true }),
+      );
+      return client;
+    });
+    await expect(run(rerun)).rejects.toMatchObject({ promise: 'a tick that has succeeded is not rerun' });
   });
 
   function unclosable(list: unknown): Iterable<unknown> {
@@ -357,7 +382,7 @@ describe('a client reports only the locks that it has lost', () => {
 
 describe('a limiter', () => {
   const limited = { call: 'limited', limiter: LIMITED_ARGS.limiter[4], workMs: 0, used: 1, event: 'nothing' };
-  const costly = program(0, [0, { ...limited, calls: 4, options: { cost: { tokens: 50_000 } } }]);
+  const costly = program(0, [0, { ...limited, calls: 4, workMs: 100, options: { cost: { tokens: 50_000 } } }]);
   const paused = program(0, [0, { ...limited, calls: 1, event: 'pause' }], [500, { ...limited, calls: 1 }]);
 
   test('with costs or a pause passes', async () => {

@@ -180,7 +180,7 @@ describe('a call that is sent again', () => {
     refuseFinally(scene, ([type]) => type === 'count-down');
     cluster.endSession(client.session, true);
     await world.advance(100);
-    expect(cluster.table.hasLatchKey('a', 'first')).toBe(true);
+    expect(cluster.table.latchKeys('a')?.has('first')).toBe(true);
     expect(counting.error).toMatchObject({ code: 'LOCKD_LIMIT', outcome: 'unknown' });
   });
 });

@@ -1,4 +1,5 @@
-import { SCHEDULE_STATES, type ScheduleCounts, type ScheduleState } from '@lockd/client/protocol';
+import { SCHEDULE_STATES, type ScheduleState } from '@lockd/client/protocol';
+import type { ScheduleTotals } from '../requests/schedule-listing.ts';
 import type { Clock } from '../support/clock.ts';
 import type { MetricsRegistry } from './registry.ts';
 
@@ -7,8 +8,6 @@ const MAX_AGE_MS = 300_000;
 /** Enough for about 50 schedules with new records, or thousands without. */
 const SLICES_IN_SCRAPE = 16;
 
-type Counts = Readonly<Record<'all' | 'paused', ScheduleCounts>>;
-
 /**
  * Declares the gauges of the schedules. Each scrape starts a count. A count that takes longer than a few slices
  * continues in the background, and the scrape reports the previous one.
@@ -16,10 +15,10 @@ type Counts = Readonly<Record<'all' | 'paused', ScheduleCounts>>;
 export function declareScheduleMetrics(
   metrics: MetricsRegistry,
   clock: Pick<Clock, 'nowMs' | 'endOfTurn'>,
-  count: () => Generator<void, Counts, void>,
+  count: () => Generator<void, ScheduleTotals, void>,
   isReady: () => boolean,
 ): void {
-  let latest: { readonly counts: Counts; readonly atMs: number } | undefined;
+  let latest: { readonly counts: ScheduleTotals; readonly atMs: number } | undefined;
   let isCounting = false;
   const proceed = (counting: ReturnType<typeof count>, slices = 1): void => {
     const step = counting.next();
@@ -28,10 +27,11 @@ export function declareScheduleMetrics(
     else if (slices > 1) proceed(counting, slices - 1);
     else clock.endOfTurn(() => proceed(counting));
   };
-  const samples = (kind: keyof Counts, states: readonly ScheduleState[]) => {
-    if (!isReady() || latest === undefined || clock.nowMs() - latest.atMs > MAX_AGE_MS) return undefined;
-    const counts = latest.counts[kind];
-    return states.map((state) => ({ labels: { state }, value: counts[state] }));
+  const totals = (): ScheduleTotals | undefined =>
+    isReady() && latest !== undefined && clock.nowMs() - latest.atMs <= MAX_AGE_MS ? latest.counts : undefined;
+  const samples = (kind: 'all' | 'paused', states: readonly ScheduleState[]) => {
+    const counts = totals()?.[kind];
+    return counts && states.map((state) => ({ labels: { state }, value: counts[state] }));
   };
   metrics.gauge(
     'lockd_schedules',
@@ -46,5 +46,10 @@ export function declareScheduleMetrics(
     'lockd_schedules_paused',
     'The paused schedules among `lockd_schedules`. The label `state` is ok, or failed after an earlier failure.',
     () => samples('paused', ['failed', 'ok']),
+  );
+  metrics.gauge(
+    'lockd_schedule_ticks_unfinished',
+    'Failed ticks of `lockd_schedules` that a rerun can still finish, also after later successes. At most 100 count for each schedule.',
+    () => totals()?.unfinishedTicks,
   );
 }

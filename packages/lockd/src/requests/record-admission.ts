@@ -177,7 +177,7 @@ export class RecordAdmission {
     const { table } = this.#dependencies;
     if (command[OPCODE] === OP.countDown) {
       const name = command[COMMAND.countDown.name];
-      return table.hasLatchKey(name, command[COMMAND.countDown.key]) ? undefined : Number(!table.hasLatch(name));
+      return table.latchKeys(name)?.has(command[COMMAND.countDown.key]) ? undefined : Number(!table.hasLatch(name));
     }
     const key = jobKeyOf(command);
     return key === '' || this.isDone(command) ? undefined : recordsOfJob(key);

@@ -20,6 +20,7 @@ import {
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
 import type { ListQuery } from './lock-search.ts';
+import { UnfinishedTicks } from './unfinished-ticks.ts';
 import type { UnreachedSessions } from './unreached-sessions.ts';
 
 /** The work between two yields, of which a grant may wait for a few. Visiting a name costs 1. */
@@ -34,6 +35,10 @@ const FREE: Occupants = { holders: [] };
 type Scope = Pick<ListQuery, 'prefix' | 'after' | 'isVisible'>;
 type Sliced<Result> = Generator<void, Result, void>;
 
+export interface ScheduleTotals extends Readonly<Record<'all' | 'paused', ScheduleCounts>> {
+  readonly unfinishedTicks: number;
+}
+
 interface Work {
   cost: number;
 }
@@ -46,6 +51,7 @@ export class ScheduleListing {
   readonly #table: LockTable;
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #unreached: Pick<UnreachedSessions, 'has'>;
+  readonly #unfinished: UnfinishedTicks;
   /** By a name's list of records. Every change of that list changes its newest record or its length. */
   readonly #cache = new WeakMap<object, { generation: number; count: number; progress: Progress | undefined }>();
 
@@ -53,12 +59,14 @@ export class ScheduleListing {
     this.#table = table;
     this.#clock = clock;
     this.#unreached = unreached;
+    this.#unfinished = new UnfinishedTicks(table);
   }
 
-  /** Counts all schedules, and the paused ones among them. */
-  *count(): Sliced<Record<'all' | 'paused', ScheduleCounts>> {
+  /** Counts all schedules, the paused ones among them, and their unfinished ticks. */
+  *count(): Sliced<ScheduleTotals> {
     const scope = { prefix: '', after: undefined, isVisible: undefined };
     const [all, paused, work] = [{ ...NONE }, { ...NONE }, { cost: 0 }];
+    let unfinishedTicks = 0;
     for (const name of this.#names(scope)) {
       if (isSliceOver(work)) yield;
       const state = this.#stateOf(name, work);
@@ -66,8 +74,9 @@ export class ScheduleListing {
       all[state]++;
       const nowMs = this.#clock.wallMs();
       if (pauseOf(this.#occupantsOf(name, nowMs), nowMs) !== undefined) paused[state]++;
+      unfinishedTicks += this.#unfinishedOf(name, work).length;
     }
-    return { all, paused };
+    return { all, paused, unfinishedTicks };
   }
 
   *page(scope: Scope, query: ScheduleQuery): Sliced<SchedulePage> {
@@ -151,7 +160,11 @@ export class ScheduleListing {
     const hasSuccess = report?.ticks.some(({ outcome }) => outcome === 'succeeded') === true;
     if (!hasSuccess && records < Math.min(completionCount, RECORDS_SEARCHED))
       return this.#rowOf(name, work, RECORDS_SEARCHED);
-    return report && rowOf(name, { ...report, state }, nowMs);
+    return report && { ...rowOf(name, { ...report, state }, nowMs), unfinished: this.#unfinishedOf(name, work) };
+  }
+
+  #unfinishedOf(name: string, work: Work): number[] {
+    return this.#unfinished.of(name, this.#clock.wallMs(), () => void (work.cost += RECORD_COST));
   }
 }
 

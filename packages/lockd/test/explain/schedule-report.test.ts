@@ -76,7 +76,7 @@ test.each<[string, boolean, string[]]>([
 });
 
 test.each([
-  [{ code: 'EPIPE' }, /threw TypeError \(code EPIPE\) on web-1 .* onError.* runNow\(\)/],
+  [{ code: 'EPIPE' }, /threw TypeError \(code EPIPE\) on web-1 .* onError.* lockd schedules rerun/],
   [{ error: undefined, code: '503' }, /threw an error \(code 503\) on/],
   [{ error: 'maxHold', code: 'LOCKD_LOST' }, /\), exceeded maxHold on/],
   [{ error: undefined }, /threw an error on web-1 .* reported the error to onError/],

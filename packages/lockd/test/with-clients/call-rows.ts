@@ -277,6 +277,7 @@ export const WITHOUT_ROW: Readonly<Record<string, readonly string[]>> = {
   'sends the request of `client.inspect`': ['redis.longestRestMs'],
   'has no caller that waits for it, and is tested with the adapter': ['redis.releaseInBackground'],
   'repeats its requests until it is stopped, and has tests of its own': ['client.schedule', 'client.spread'],
+  'needs an instance with the schedule, and has tests of its own': ['client.rerunSchedule'],
   'is one of the rules': ['client.close', 'client.Symbol(Symbol.asyncDispose)'],
   'is called by the rows of `watch` and `observe`': ['watch.next'],
   'has no response to wait for': ['watch.return'],

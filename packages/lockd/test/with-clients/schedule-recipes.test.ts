@@ -52,15 +52,6 @@ test('the commands of the guide pause a job, and end the pause', { tags: 'thorou
   await until('a run', () => runs > before);
 });
 
-test('an admin route runs the job, and gets its error', async () => {
-  const { a } = await setUp();
-  const post = vi.fn<(path: string, route: (...args: unknown[]) => void) => void>();
-  const sendInvoices = vi.fn<() => Promise<void>>().mockRejectedValueOnce('no database');
-  run('Run a job from elsewhere', { locks: a, admin: { post }, sendInvoices });
-  const request = () => new Promise((resolve) => post.mock.lastCall?.[1]({}, { sendStatus: resolve }, resolve));
-  expect([await request(), await request(), sendInvoices.mock.calls.length]).toEqual(['no database', 204, 2]);
-});
-
 test('a job that runs at start does so once for each release', async () => {
   const { cluster, connect } = await setUp();
   const runs: string[] = [];

@@ -8,6 +8,7 @@ import { type Grant, jobOf, type Request, THROWN } from './scope.ts';
 export interface EachCall {
   readonly tick: Grant;
   readonly concurrency: number;
+  readonly attempts: number;
   /** The lock name and key of each item of the list. */
   readonly jobs: readonly string[];
   readonly runs: ItemRun[];
@@ -37,6 +38,9 @@ export class BatchBook {
   readonly #idempotencyKeys = new Map<string, string>();
   /** The runs of ticks in which `each` has rejected. */
   readonly #unfinished = new Set<Request>();
+  /** The ticks that a rerun has reported as a success, and the schedules that may repeat those. */
+  readonly #madeUp = new Set<string>();
+  readonly #repeatable = new Set<string>();
 
   constructor(observer: Observer) {
     this.#observer = observer;
@@ -51,9 +55,11 @@ export class BatchBook {
     if (actor.isClosing) throw new Violation('each stops at close()', `${actor.name} takes another item`);
   }
 
-  itemStarted({ runs, concurrency }: EachCall, run: ItemRun, idempotencyKey: string): void {
+  itemStarted({ runs, concurrency, attempts }: EachCall, run: ItemRun, idempotencyKey: string): void {
     runs.push(run);
     this.started(run);
+    if (runs.filter(({ job }) => job === run.job).length > attempts)
+      throw new Violation('retry keeps its attempts', `${run.job} runs more than ${attempts} times in one call`);
     const running = runs.filter(({ endedMs }) => endedMs === undefined).length;
     if (running > concurrency)
       throw new Violation('each keeps its concurrency', `${running} items run at once, of ${concurrency}`);
@@ -94,11 +100,18 @@ export class BatchBook {
   settled({ tick, jobs, runs }: EachCall, result: EachResult | undefined, error?: unknown): void {
     const running = runs.find(({ endedMs }) => endedMs === undefined);
     if (running !== undefined) throw new Violation('each waits for its items', `${running.job} is still running`);
-    const runOf = (job: string): ItemRun | undefined => runs.find((run) => run.job === job);
+    const runOf = (job: string): ItemRun | undefined => runs.findLast((run) => run.job === job);
+    const lastRuns = jobs.flatMap((job) => runOf(job) ?? []);
     if (result !== undefined) {
-      for (const job of jobs) this.resolved(job, runOf(job));
-      if (result.ran !== runs.length || result.skipped !== jobs.length - runs.length)
-        throw new Violation('each counts its items', `${runs.length} of ${jobs.length} ran: ${JSON.stringify(result)}`);
+      for (const job of jobs)
+        this.resolved(
+          job,
+          lastRuns.find((run) => run.job === job && run.isDone),
+        );
+      // Another run may have finished an item between two attempts.
+      const ran = lastRuns.filter(({ isDone }) => isDone).length;
+      if (result.ran !== ran || result.skipped !== jobs.length - ran)
+        throw new Violation('each counts its items', `${ran} of ${jobs.length} ran: ${JSON.stringify(result)}`);
       return;
     }
     this.#unfinished.add(tick.request);
@@ -108,16 +121,37 @@ export class BatchBook {
     const named = (Reflect.get(error, 'failures') as EachFailure[]).flatMap(({ ids }) =>
       ids.map((id) => jobs[Number(id)]),
     );
-    const misnamed = runs.find(({ job, isDone }) => named.includes(job) === isDone);
+    const misnamed = lastRuns.find(({ job, isDone }) => named.includes(job) === isDone);
     if (misnamed !== undefined) throw new Violation('each names its failed items', `${misnamed.job}: ${named.join()}`);
+  }
+
+  /** Called before a `runNow()`, and before a rerun with `force`. */
+  mayRepeatTicks(schedule: string): void {
+    this.#repeatable.add(schedule);
+  }
+
+  rerunSucceeded(schedule: string, key: string): void {
+    const tick = jobOf({ names: [schedule] }, key);
+    const runs = this.#runsOf(tick);
+    if (runs.length > 0 && runs.every((run) => this.#unfinished.has(run)))
+      throw new Violation('no item lost', `the rerun of ${tick} has succeeded, although \`each\` has rejected`);
+    this.#madeUp.add(tick);
+  }
+
+  tickStarted(schedule: string, key: string): void {
+    if (this.#madeUp.has(jobOf({ names: [schedule] }, key)) && !this.#repeatable.has(schedule))
+      throw new Violation('a tick that has succeeded is not rerun', `${schedule} runs ${key} again`);
+  }
+
+  #runsOf(tick: string): Request[] {
+    return this.#observer.requests.filter((request) => jobOf(request, request.key ?? '') === tick);
   }
 
   /** Checks that the cluster shows no tick as a success if `each` has rejected in all its runs. */
   async checkTicks(inspect: (name: string) => Promise<NameInfo>): Promise<void> {
     for (const { names, key = '' } of this.#unfinished) {
       const tick = jobOf({ names }, key);
-      const runs = this.#observer.requests.filter((request) => jobOf(request, request.key ?? '') === tick);
-      if (!runs.every((run) => this.#unfinished.has(run))) continue;
+      if (!this.#runsOf(tick).every((run) => this.#unfinished.has(run))) continue;
       const record = ticksOf(await inspect(names[0] as string)).find((each) => each.scheduledAt === Date.parse(key));
       if (record?.state === 'finished')
         throw new Violation('no item lost', `the tick ${tick} has succeeded, although \`each\` has rejected`);

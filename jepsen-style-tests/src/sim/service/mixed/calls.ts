@@ -17,6 +17,7 @@ import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
 import { replaceSchedule } from './replace-schedule.ts';
 import { asJob, asScheduleChange, asTick, underLock } from './requests.ts';
+import { rerunTick } from './rerun-tick.ts';
 import { EACH_ARGS, runEach } from './run-each.ts';
 import {
   clusterName,
@@ -253,7 +254,8 @@ const LOCKS = {
           stage.fail(violation);
         }
       };
-      stage.witness.scheduling?.(clusterName(actor, step.name), runsNow);
+      stage.witness.scheduling?.(clusterName(actor, step.name), runsNow || options?.retry !== undefined);
+      if (runsNow) stage.batches?.mayRepeatTicks(clusterName(actor, step.name));
       const start = (): ScheduledJob =>
         actor.client.schedule(
           step.name,
@@ -611,12 +613,31 @@ const BATCHES = {
       ...EACH_ARGS,
       runsNow: [false, true],
       maxHold: [false, false, false, 1000],
+      scheduleRetries: [false, false, true],
+      /** When another client asks for the latest failed tick. */
+      rerunAfterMs: [2500, false, 1500],
     },
     options: OPTIONS.EACH,
     body: 'locked',
-    run(scope, { name, runsNow, maxHold, body = [], ...each }) {
-      const job = { name, workMs: 0, forMs: 5000, isShared: true, runsNow, options: maxHold ? { maxHold } : {} };
-      return scope.run(scope, [{ ...job, call: 'schedule', body: [...body, { ...each, call: 'eachOfTick' }] }]);
+    run(scope, { name, runsNow, maxHold, scheduleRetries, rerunAfterMs, body = [], ...each }) {
+      const retry = scheduleRetries ? OPTIONS.SCHEDULE.retry[0] : undefined;
+      const job = {
+        name,
+        workMs: 0,
+        forMs: 5000,
+        isShared: true,
+        runsNow,
+        options: { retry, ...(maxHold && { maxHold }) },
+      };
+      if (rerunAfterMs)
+        scope.stage.startElsewhere?.(scope.actor, {
+          call: 'rerunSchedule',
+          name,
+          afterMs: rerunAfterMs,
+          options: { wait: 6000 },
+        });
+      const last = { ...each, retryOfSchedule: retry, call: 'eachOfTick' };
+      return scope.run(scope, [{ ...job, call: 'schedule', body: [...body, last] }]);
     },
   }),
   eachOfTick: call({ weight: 0, args: EACH_ARGS, options: OPTIONS.EACH, run: runEach }),
@@ -779,6 +800,12 @@ const OTHERS = {
       scope.stage.witness.unreserving?.(clusterName(scope.actor, name));
       return asScheduleChange(scope, name, scope.actor.client.resumeSchedule(name, withSignal(scope, options)));
     },
+  }),
+  rerunSchedule: call({
+    weight: 0.5,
+    args: { name: ['billing', 'a', 'b'], afterMs: [1500, 0] },
+    options: OPTIONS.RERUN,
+    run: (scope, step) => scope.stage.sleep(step.afterMs).then(() => rerunTick(scope, step)),
   }),
   listSchedules: call({
     weight: 0.25,

@@ -19,6 +19,7 @@
  *   the same `idempotencyKey`, and no other item has that key.
  * - `each` keeps its `concurrency`, takes no item once `close()` has begun, waits for its running items, and closes its
  *   list.
+ * - `retry` gives an item no more than its attempts. A rerun succeeds only if a run has, and its tick then stays done.
  * - The signal of a function that has thrown reads as aborted, and `close()` takes no lock from its holder within half
  *   of `releaseTimeout`.
  * - An item of a spread has one owner. Once all troubles have ended, exactly the listed items run, in equal shares.

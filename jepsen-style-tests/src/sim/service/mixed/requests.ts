@@ -238,6 +238,7 @@ export function asTick(
       const run: JobRun = { grant, key, keepMs: Number.POSITIVE_INFINITY, isCutShort: false, finishedMs: undefined };
       try {
         stage.witness.tickStarted?.(run);
+        stage.batches?.tickStarted(grant.request.names[0] as string, key);
       } catch (violation) {
         stage.fail(violation);
       }

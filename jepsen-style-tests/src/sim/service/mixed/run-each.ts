@@ -26,7 +26,10 @@ export const EACH_ARGS = {
   closesAfterMs: [300, 0, 1000],
 } as const satisfies Table;
 
-type EachStep = Drawn<typeof EACH_ARGS> & { readonly options?: Partial<Drawn<typeof EACH>> };
+type EachStep = Drawn<typeof EACH_ARGS> & {
+  readonly options?: Partial<Drawn<typeof EACH>>;
+  readonly retryOfSchedule?: Drawn<typeof EACH>['retry'];
+};
 
 const FAILING_ITEM = 1;
 const ID_OF = { number: Number, string: String, bigint: BigInt } as const;
@@ -44,12 +47,18 @@ export async function runEach(scope: Scope, step: EachStep): Promise<void> {
   const book = stage.batches as BatchBook;
   const tick = scope.grants[0] as Grant;
   const { each, name, scheduledAt } = tick.lock as Tick;
-  const { concurrency, key, keep = key && LONG_KEEP_MS } = step.options ?? {};
+  const { concurrency, key, keep = key && LONG_KEEP_MS, retry } = step.options ?? {};
   const ids = Array.from({ length: step.items }, (_, id) => id);
   const jobs = ids.map((id) =>
     jobOf({ names: [clusterName(actor, `${name}/each/send/${id}`)] }, key ?? scheduledAt.toISOString()),
   );
-  const call: EachCall = { tick, concurrency: concurrency ?? 1, jobs, runs: [] };
+  const call: EachCall = {
+    tick,
+    concurrency: concurrency ?? 1,
+    attempts: (retry ?? step.retryOfSchedule)?.attempts ?? 1,
+    jobs,
+    runs: [],
+  };
 
   /** The SDK would take a thrown violation for the failure of an item. */
   const check = (action: () => void): void => {
@@ -130,11 +139,18 @@ export async function runEach(scope: Scope, step: EachStep): Promise<void> {
     stage.spawn(scope.run(scope, [{ call: 'close', afterMs: step.closesAfterMs, options: step.close }]));
     // The program's other clients are often closed or busy.
     const body = [{ ...step, call: 'eachOfTick', close: false }];
-    stage.startSuccessor?.(actor, { call: 'schedule', name, workMs: 0, forMs: SUCCESSOR_MS, body });
+    stage.startSuccessor?.(actor, {
+      call: 'schedule',
+      name,
+      workMs: 0,
+      forMs: SUCCESSOR_MS,
+      body,
+      options: { retry: step.retryOfSchedule },
+    });
   }
   const list = step.list === 'array' ? ids : step.list === 'generator' ? generator() : asyncGenerator();
   try {
-    const result = await each('send', list, withUnits({ id: ID_OF[step.id], concurrency, key, keep }), runItem);
+    const result = await each('send', list, withUnits({ id: ID_OF[step.id], concurrency, key, keep, retry }), runItem);
     check(() => book.settled(call, result));
   } catch (error) {
     check(() => book.settled(call, undefined, error));

@@ -76,6 +76,7 @@ describe('an unknown option', () => {
       () => client.pauseSchedule('a', zebra({ for: '1h' })),
       () => client.resumeSchedule('a', zebra()),
       () => client.forgetSchedule('a', zebra()),
+      () => client.rerunSchedule('a', zebra()),
       () => client.listSchedules('', zebra()),
       () => client.resetCompletion('a', key, zebra()),
       () => client.revokePermit('s', { session: 1, handle: 1 }, zebra()),

@@ -1,14 +1,22 @@
 import { printable } from '@lockd/client/portable';
-import { canonicalName, type HolderInfo, LIMITS, type NameInfo, type PastHold } from '@lockd/client/protocol';
+import {
+  canonicalName,
+  type HolderInfo,
+  LIMITS,
+  type NameInfo,
+  type PastHold,
+  type ScheduleInfo,
+} from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { endingText } from '../../explain/hold-text.ts';
 import type { LockReader } from '../../explain/limiter-state.ts';
 import { roleOf } from '../../explain/lock-role.ts';
-import { chainFrom, explainChain } from '../../explain/lock-text.ts';
+import { type Chain, chainFrom, explainChain } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
 import { explainSchedule } from '../../explain/schedule-text.ts';
+import { readUnfinished, type UnfinishedState } from '../../explain/unfinished-state.ts';
 import { clusterNowMs } from './cluster-time.ts';
 import { connection } from './connection.ts';
 import { EndBadge, History } from './history.tsx';
@@ -31,6 +39,7 @@ import type { Route } from './route.ts';
 import { ScheduleBadge, Ticks } from './schedule.tsx';
 import { loadRow, ScheduleSummary } from './schedules-view.tsx';
 import { SpreadMembers } from './spread-members.tsx';
+import { Unfinished } from './unfinished.tsx';
 
 /** Number of rows that a list shows until the user expands it. */
 const FIRST_ROWS = 5;
@@ -75,6 +84,11 @@ const READER: LockReader = {
   },
 };
 
+interface Loaded extends Chain {
+  readonly listed?: ScheduleInfo | undefined;
+  readonly unfinished?: UnfinishedState;
+}
+
 interface LockViewProps {
   readonly route: Route;
   readonly onLoaded: (isSchedule: boolean) => void;
@@ -83,12 +97,15 @@ interface LockViewProps {
 /** One lock or schedule: what `lockd why` prints, its holders, its queue and its history. */
 export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
   const name = route.text;
-  const polled = useViewData(name, async () => {
+  const polled = useViewData(name, async (): Promise<Loaded> => {
     const found = await chainFrom(name, READER);
     const [first] = found.names;
-    return { ...found, listed: first?.completions && (await loadRow(first.name)) };
+    const report = first && scheduleOf(first, clusterNowMs());
+    if (!report) return found;
+    const own = await loadRow(first.name);
+    return { ...found, listed: own, unfinished: await readUnfinished(first, report, own, READER, clusterNowMs()) };
   });
-  const { names: chain = [], isDeadlock = false, limiter, spread, itemOf, listed } = polled.data ?? {};
+  const { names: chain = [], isDeadlock = false, limiter, spread, itemOf, listed, unfinished } = polled.data ?? {};
   const [info, ...blockers] = chain;
   const nowMs = clusterNowMs();
   const schedule = info && scheduleOf(info, nowMs);
@@ -159,7 +176,8 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
         )}
       </section>
       {row && <ScheduleSummary row={row} />}
-      {schedule && <Ticks schedule={schedule} marks={row?.ticks ?? []} />}
+      {unfinished && <Unfinished state={unfinished} />}
+      {schedule && <Ticks schedule={schedule} marks={row?.ticks ?? []} madeUp={unfinished?.madeUp ?? []} />}
       {spread && <SpreadMembers spread={spread} />}
       {info && !isInner && !spread && (
         <Requests

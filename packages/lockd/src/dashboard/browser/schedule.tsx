@@ -1,7 +1,7 @@
 import type { ScheduleInfo, ScheduleState, TickOutcome } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
-import type { ScheduleReport, TickReport } from '../../explain/schedule-report.ts';
-import { placesOf, stateWords, ticksToList } from '../../explain/schedule-text.ts';
+import { type ScheduleReport, type TickReport, ticksToList } from '../../explain/schedule-report.ts';
+import { placesOf, stateWords } from '../../explain/schedule-text.ts';
 import { Badge, Card, type Column, clockText, Table, type Tone } from './parts.tsx';
 
 export const TONES: Readonly<Record<TickOutcome | ScheduleState | 'paused', Tone>> = {
@@ -19,9 +19,14 @@ export const TONES: Readonly<Record<TickOutcome | ScheduleState | 'paused', Tone
   finished: 'plain',
 };
 
-const COLUMNS: readonly Column<TickReport>[] = [
+const COLUMNS: readonly Column<TickReport & { readonly isMadeUp: boolean }>[] = [
   { title: 'Due', kind: 'short', cell: ({ scheduledAt }) => clockText(scheduledAt) },
-  { title: 'Outcome', kind: 'short', cell: ({ outcome }) => <Badge tone={TONES[outcome]}>{outcome}</Badge> },
+  {
+    title: 'Outcome',
+    kind: 'short',
+    cell: ({ outcome, isMadeUp }) =>
+      isMadeUp ? <Badge tone="good">{outcome}, made up</Badge> : <Badge tone={TONES[outcome]}>{outcome}</Badge>,
+  },
   { title: 'Where', cell: (tick) => (tick.runs.length === 0 ? undefined : <bdi>{placesOf(tick)}</bdi>) },
 ];
 
@@ -42,14 +47,19 @@ interface TicksProps {
   readonly schedule: ScheduleReport;
   /** The ticks of the schedule's row. They reach further back, but have no hosts. */
   readonly marks: ScheduleInfo['ticks'];
+  readonly madeUp: readonly number[];
 }
 
-export function Ticks({ schedule, marks }: TicksProps): JSX.Element {
+export function Ticks({ schedule, marks, madeUp }: TicksProps): JSX.Element {
   const ticks = [...marks.map((mark) => ({ ...mark, runs: [], recordedAt: undefined })), ...ticksToList(schedule)];
   return (
     <Card title="Latest ticks, then older failures" footer={<small>Times are in the time zone of this browser.</small>}>
       <Table
-        rows={[...new Map(ticks.map((tick) => [tick.scheduledAt, tick])).values()]}
+        rows={[
+          ...new Map(
+            ticks.map((tick) => [tick.scheduledAt, { ...tick, isMadeUp: madeUp.includes(tick.scheduledAt) }]),
+          ).values(),
+        ]}
         columns={COLUMNS}
         keyOf={({ scheduledAt }) => scheduledAt}
         empty="No tick is recorded."

@@ -1,0 +1,130 @@
+/**
+ * What a failed tick has left undone. It is in latches with names of their own, which need no lock, take no room among
+ * the records from which a schedule decides, and can be read however old the tick is.
+ *
+ * The keys of `NAME/lockd:unfinished/TICK` are JSON arrays, to which later releases may append. No message is stored.
+ *
+ * - `["items", RUN, STEP, KEY_ID, isIncomplete, isPermanent, NAME, CODE, COUNT, [IDS]]`: a step's failures of one kind.
+ * - `["run", RUN, NEXT, UNTIL, hasSteps, NAME, CODE]`: a run has failed. RUN is its fencing token.
+ * - `["replaced", KEY_ID]`: a later tick has run the step with the same `key`.
+ * - `["sealed"]`: a later tick has found this one without a success, after which only a rerun can finish it. Before,
+ *   the `runNow()` of a release without these latches could have.
+ *
+ * `NAME/lockd:made-up/TICK` exists once the tick has succeeded after all.
+ */
+// oxlint-disable no-restricted-globals -- `Date` only converts times here, and never reads the clock.
+import { canonicalName, nameProblem } from '../protocol/names.ts';
+
+export const SEALED_KEY: string = JSON.stringify(['sealed']);
+
+export interface StoredError {
+  readonly name: string | null;
+  readonly code: string | null;
+}
+
+/** The items of one step that have failed with one kind of error. */
+export interface FailedItems extends StoredError {
+  readonly step: string;
+  /** Identifies the step and its `key`. Null without that option. */
+  readonly keyId: string | null;
+  /** Whether the list was not read to its end. */
+  readonly isIncomplete: boolean;
+  /** Whether `shouldRetry` has ruled a retry out. */
+  readonly isPermanent: boolean;
+  readonly count: number;
+  /** As many as fit. */
+  readonly ids: readonly string[];
+}
+
+export interface FailedRun {
+  /** The tick after this one, by the pattern of that time. */
+  readonly next: number;
+  /** When the records of its finished items begin to expire. */
+  readonly until: number;
+  readonly hasSteps: boolean;
+  readonly error: StoredError;
+}
+
+/** The latest failed run of a tick. */
+export interface UnfinishedTick extends FailedRun {
+  /** From the latest run that has reached a step. */
+  readonly items: readonly FailedItems[];
+  /** Whether later ticks have taken all its failed steps over. */
+  readonly isReplaced: boolean;
+}
+
+export function unfinishedNameOf(schedule: string, tick: number): string {
+  return `${schedule}/lockd:unfinished/${new Date(tick).toISOString()}`;
+}
+
+export function madeUpNameOf(schedule: string, tick: number): string {
+  return `${schedule}/lockd:made-up/${new Date(tick).toISOString()}`;
+}
+
+export function itemsKey(run: number, items: FailedItems): string {
+  const { step, keyId, isIncomplete, isPermanent, name, code, count } = items;
+  const keyWith = (ids: readonly string[]): string =>
+    JSON.stringify(['items', run, step, keyId, isIncomplete, isPermanent, name, code, count, ids]);
+  const ids: string[] = [];
+  for (const id of items.ids) {
+    if (nameProblem(canonicalName(keyWith([...ids, id]))) !== undefined) break;
+    ids.push(id);
+  }
+  return keyWith(ids);
+}
+
+export function runKey(run: number, { next, until, hasSteps, error }: FailedRun): string {
+  return JSON.stringify(['run', run, next, until, hasSteps, error.name, error.code]);
+}
+
+export function replacedKey(keyId: string): string {
+  return JSON.stringify(['replaced', keyId]);
+}
+
+/** `keys` are those of the latch, newest first. */
+export function unfinishedTickOf(keys: readonly string[]): UnfinishedTick | undefined {
+  const rows = keys.map(fieldsOf);
+  const runs = rows.filter(([type, , next, until]) => type === 'run' && isTime(next) && isTime(until));
+  const [, , next, until, , name, code] = runs[0] ?? [];
+  if (!isTime(next) || !isTime(until)) return undefined;
+  const withSteps = runs.find(([, , , , hasSteps]) => hasSteps === true)?.[1];
+  const all = rows.flatMap(([type, run, ...fields]) => (type === 'items' && run === withSteps ? itemsOf(fields) : []));
+  const items = all.filter(({ keyId }) => keyId === null || !keys.includes(replacedKey(keyId))).toReversed();
+  const isReplaced = all.length > 0 && items.length === 0;
+  return { next, until, hasSteps: withSteps !== undefined, error: errorOf(name, code), items, isReplaced };
+}
+
+/** Whether operators should hear of the tick, unless it was made up. */
+export function isOpen(tick: UnfinishedTick | undefined, nowMs: number): tick is UnfinishedTick {
+  return tick !== undefined && !tick.isReplaced && nowMs < tick.until;
+}
+
+function itemsOf([step, keyId, isIncomplete, isPermanent, name, code, count, ids]: readonly unknown[]): FailedItems[] {
+  if (typeof step !== 'string' || typeof count !== 'number' || !Array.isArray(ids)) return [];
+  const flags = { isIncomplete: isIncomplete === true, isPermanent: isPermanent === true };
+  return [
+    { step, keyId: textOf(keyId), ...flags, ...errorOf(name, code), count, ids: ids.flatMap((id) => textOf(id) ?? []) },
+  ];
+}
+
+/** Any client with the right to use a name can write to it, so a key may be anything. */
+export function fieldsOf(key: string): readonly unknown[] {
+  try {
+    const fields: unknown = JSON.parse(key);
+    return Array.isArray(fields) ? fields : [];
+  } catch {
+    return [];
+  }
+}
+
+export function isTime(value: unknown): value is number {
+  return typeof value === 'number' && !Number.isNaN(new Date(value).getTime());
+}
+
+export function errorOf(name: unknown, code: unknown): StoredError {
+  return { name: textOf(name), code: textOf(code) };
+}
+
+function textOf(value: unknown): string | null {
+  return typeof value === 'string' ? value : null;
+}

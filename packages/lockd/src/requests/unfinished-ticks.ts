@@ -1,0 +1,45 @@
+import { originalName } from '@lockd/client/protocol';
+import {
+  isOpen,
+  madeUpNameOf,
+  type UnfinishedTick,
+  unfinishedNameOf,
+  unfinishedTickOf,
+} from '@lockd/client/schedule-format';
+import type { LockTable } from '../lock-table/lock-table.ts';
+
+/** Records last about this many ticks. */
+const MAX_TICKS = 100;
+/** As in an `inspect`, so that `lockd why` agrees. */
+const KEYS_READ = 20;
+
+/** Finds the failed ticks that a rerun can still finish. */
+export class UnfinishedTicks {
+  readonly #table: LockTable;
+  /** By the keys of a latch, which only grow. */
+  readonly #cache = new WeakMap<object, { size: number; tick: UnfinishedTick | undefined }>();
+
+  constructor(table: LockTable) {
+    this.#table = table;
+  }
+
+  /** Latest first. `onVisit` is called for each failed tick. */
+  of(name: string, nowMs: number, onVisit: () => void): number[] {
+    const failed = [...new Set(this.#table.failedTicks(name))].sort((a, b) => b - a).slice(0, MAX_TICKS);
+    return failed.filter((tick) => {
+      onVisit();
+      return isOpen(this.#read(unfinishedNameOf(name, tick)), nowMs) && !this.#table.hasLatch(madeUpNameOf(name, tick));
+    });
+  }
+
+  #read(latch: string): UnfinishedTick | undefined {
+    const keys = this.#table.latchKeys(latch);
+    if (keys === undefined) return undefined;
+    let cached = this.#cache.get(keys);
+    if (cached?.size !== keys.size) {
+      cached = { size: keys.size, tick: unfinishedTickOf([...keys].slice(-KEYS_READ).toReversed().map(originalName)) };
+      this.#cache.set(keys, cached);
+    }
+    return cached.tick;
+  }
+}

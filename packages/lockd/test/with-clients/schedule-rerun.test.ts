@@ -1,0 +1,193 @@
+import type { LockClient, RerunOptions, ScheduleOptions } from '@lockd/client';
+import { describe, expect, test } from 'vitest';
+import { scheduleOf } from '../../src/explain/schedule-report.ts';
+import { readUnfinished } from '../../src/explain/unfinished-state.ts';
+import { explainUnfinished } from '../../src/explain/unfinished-text.ts';
+import { id, range } from './each-fixture.ts';
+import { DAILY, MINUTELY, PREFIX, setUp } from './schedule-fixture.ts';
+
+const FIRST = new Date('2027-03-01T03:00:00Z');
+const WAIT = { wait: '1m' } as const;
+
+/** The first tick has failed for the items 1 and 2, which stay in `broken`. */
+async function failedTick(pattern = DAILY, options: ScheduleOptions = {}, key?: string) {
+  const scene = await setUp();
+  const { cluster } = scene;
+  const broken = new Set([1, 2]);
+  const done: string[] = [];
+  const work = { ms: 10 };
+  const startOn = (client: LockClient) =>
+    scene.schedule(
+      client,
+      pattern,
+      ({ each, scheduledAt }) =>
+        each('send', range(4), { id, ...(key && { key, keep: '7d' }) }, async (item) => {
+          await cluster.sleep(work.ms);
+          if (broken.has(item)) throw Object.assign(new Error('secret'), { code: 'E402' });
+          done.push(`${scheduledAt.toISOString().slice(8, 16)} ${item}`);
+        }),
+      options,
+    );
+  const job = startOn(scene.a);
+  await cluster.advance('4s');
+  done.length = 0;
+  const operator = await scene.connect({ prefix: '', sessionTtl: '1h' });
+  const name = `${PREFIX}job`;
+  const rerun = (given: RerunOptions = WAIT) => cluster.advanceUntil(operator.rerunSchedule(name, given));
+  const row = async () => (await operator.listSchedules())[0];
+  const why = async () => {
+    const [info, nowMs] = [await operator.inspect(name), cluster.date.getTime()];
+    const report = scheduleOf(info, nowMs);
+    const state = report && (await readUnfinished(info, report, await row(), operator, nowMs));
+    return { ...state, text: state && explainUnfinished(state, nowMs, String).join('\n') };
+  };
+  return { ...scene, broken, done, work, job, startOn, operator, name, rerun, row, why };
+}
+
+test('a failed tick names its items without their messages, and a rerun finishes only those', async () => {
+  const { broken, done, rerun, row, why } = await failedTick();
+  expect(await row()).toMatchObject({ state: 'failed', unfinished: [FIRST.getTime()] });
+  const { text } = await why();
+  expect(text).toContain(
+    '--tick 2027-03-01T03:00:00.000Z runs the rest.\n  send: 2 failed with Error (code E402): 1, 2',
+  );
+  expect(text).not.toContain('secret');
+  broken.clear();
+  expect(await rerun()).toEqual({ scheduledAt: FIRST, outcome: 'succeeded' });
+  expect(done).toEqual(['01T03:00 1', '01T03:00 2']);
+  expect([await row(), (await why()).text]).toMatchObject([{ state: 'ok', unfinished: [] }, '']);
+});
+
+test('a rerun that fails is an outcome and a warning, and names the items that are left', async () => {
+  const { broken, errors, rerun, warnings, why } = await failedTick();
+  broken.delete(1);
+  expect(await rerun()).toMatchObject({ outcome: 'failed', error: { code: 'E402' } });
+  expect([errors.length, warnings().at(-1)]).toEqual([1, expect.stringContaining('the rerun of the tick')]);
+  expect((await why()).text).toMatch(/1 failed with Error \(code E402\): 2$/);
+});
+
+describe('after many later ticks have succeeded', () => {
+  const later = async () => {
+    const scene = await failedTick(MINUTELY);
+    scene.broken.clear();
+    await scene.cluster.advance('15m');
+    scene.done.length = 0;
+    return scene;
+  };
+
+  test('the failed one is still listed, is the default, and then never runs again without force', async () => {
+    const { cluster, done, starts, rerun, row, why } = await later();
+    const before = await row();
+    expect([before, (await why()).text]).toMatchObject([
+      { state: 'ok', unfinished: [FIRST.getTime()] },
+      expect.stringContaining('1, 2'),
+    ]);
+    expect(await rerun()).toEqual({ scheduledAt: FIRST, outcome: 'succeeded' });
+    expect(done).toEqual(['01T03:00 1', '01T03:00 2']);
+    expect(await row()).toMatchObject({ lastSuccess: before?.lastSuccess, unfinished: [] });
+    expect(await why()).toMatchObject({ madeUp: [FIRST.getTime()], text: '' });
+    await cluster.advance('15m');
+    for (const options of [WAIT, { ...WAIT, scheduledAt: FIRST }])
+      await expect(rerun(options)).rejects.toMatchObject({ code: 'LOCKD_CONFLICT' });
+    expect((await rerun({ ...WAIT, force: true })).outcome).toBe('succeeded');
+    expect([
+      starts.filter((tick) => tick === '01T03:00').length,
+      done.filter((line) => line.startsWith('01T03:00')).length,
+    ]).toEqual([3, 2]);
+  });
+
+  test('a success by runNow() is not forgotten', async () => {
+    const { cluster, broken, job, rerun, row } = await failedTick(MINUTELY);
+    broken.clear();
+    await cluster.advanceUntil(job.runNow());
+    await cluster.advance('15m');
+    expect((await row())?.unfinished).toEqual([]);
+    await expect(rerun({ scheduledAt: FIRST })).rejects.toMatchObject({ code: 'LOCKD_CONFLICT' });
+  });
+});
+
+test('a later tick that runs the step under the same key takes the failure over', async () => {
+  const { cluster, broken, row } = await failedTick(MINUTELY, {}, 'march');
+  broken.clear();
+  await cluster.advance('1m');
+  expect(await row()).toMatchObject({ state: 'ok', unfinished: [] });
+});
+
+test('a request waits for an instance, and outlasts its requester, a deploy and a failover', async () => {
+  const { cluster, a, b, broken, done, work, connect, startOn, name, rerun, why } = await failedTick();
+  await cluster.advanceUntil(a.close());
+  broken.clear();
+  work.ms = 1000;
+  const requester = await connect({ prefix: '' });
+  expect((await requester.rerunSchedule(name)).outcome).toBe('pending');
+  await cluster.advanceUntil(requester.close());
+  expect((await why()).text).toContain('waits for an instance to start it');
+  startOn(b);
+  await cluster.advance(500);
+  expect((await why()).text).toContain('is running');
+  await cluster.advanceUntil(b.close({ drain: '5s' }));
+  await cluster.killLeader();
+  expect([done.length, (await cluster.advanceUntil(why())).text]).toEqual([1, expect.stringContaining('to resume it')]);
+  const joined = rerun();
+  startOn(await connect());
+  expect([(await joined).outcome, done]).toEqual(['succeeded', ['01T03:00 1', '01T03:00 2']]);
+});
+
+test('a request that no instance takes expires, and a late instance does not run it', async () => {
+  const { cluster, a, b, starts, startOn, rerun } = await failedTick();
+  await cluster.advanceUntil(a.close());
+  const outcome = rerun({ wait: Number.POSITIVE_INFINITY });
+  await cluster.advance('1s');
+  await cluster.setDate('2027-03-01T04:30:00Z');
+  expect((await outcome).outcome).toBe('expired');
+  startOn(b);
+  await cluster.advance('10s');
+  expect(starts).toHaveLength(1);
+});
+
+test('a request that crashes two instances ends', async () => {
+  const { cluster, a, b, work, starts, connect, cutOff, startOn, rerun } = await failedTick();
+  work.ms = 60_000;
+  await rerun({});
+  await cluster.advance('1s');
+  startOn(b);
+  cutOff(a);
+  await cluster.advance('8s');
+  cutOff(b);
+  startOn(await connect());
+  expect([(await rerun()).outcome, starts.length]).toEqual(['crashed', 3]);
+});
+
+test('an unreferenced client takes a request within a minute', async () => {
+  const { a, broken, rerun } = await failedTick();
+  a.unref();
+  broken.clear();
+  expect((await rerun({ wait: '70s' })).outcome).toBe('succeeded');
+});
+
+test('wrong requests are refused, and store nothing', async () => {
+  const { cluster, b, operator, name, rerun, starts } = await failedTick();
+  const refusal = (call: Promise<unknown>) => call.then(String, ({ code }: { code: string }) => code);
+  expect(await refusal(operator.rerunSchedule('job'))).toBe('LOCKD_INVALID');
+  expect(await refusal(rerun({ scheduledAt: '2027-03-01' as never }))).toBe('LOCKD_INVALID');
+  expect(await refusal(rerun({ scheduledAt: new Date('2027-02-01T03:00:00Z'), force: true }))).toBe('LOCKD_CONFLICT');
+  expect(await refusal(rerun({ signal: AbortSignal.abort({ code: 'mine' }) }))).toBe('mine');
+  await b.pauseSchedule('job', { for: '1h' });
+  expect(await refusal(rerun())).toBe('LOCKD_CONFLICT');
+  await operator.resumeSchedule(name);
+  await cluster.advance('10s');
+  expect(starts).toHaveLength(1);
+});
+
+test('an abort ends the wait, and leaves the request', async () => {
+  const { cluster, broken, done, work, operator, name } = await failedTick();
+  broken.clear();
+  work.ms = 1000;
+  const controller = new AbortController();
+  const call = operator.rerunSchedule(name, { ...WAIT, signal: controller.signal }).catch(String);
+  await cluster.advance(500);
+  controller.abort('mine');
+  expect(await call).toBe('mine');
+  await cluster.advance('3s');
+  expect(done).toHaveLength(2);
+});
