@@ -127,6 +127,32 @@ describe('a daily quota', () => {
 });
 
 describe('setCost', () => {
+  test.each(['1m', '1d'] as const)(
+    'gives most of a large estimate for %s back at once, also on an instance that then idles',
+    async (per) => {
+      const { cluster, a, b } = await open();
+      const limits = tokensOf(30_000, per);
+      await a.limiter('model', limits).run({ cost: { tokens: 16_000 } }, ({ setCost }) => setCost({ tokens: 200 }));
+      await cluster.advance(10);
+      const other = b.limiter('model', limits);
+      expect([await isFree(other, 29_700), await isFree(other, 29_900)]).toEqual([true, false]);
+    },
+  );
+
+  test('delays the calls whose estimate is 0, once their excess has used the rate up', async () => {
+    const { cluster, a } = await open();
+    const limiter = a.limiter('model', { rates: { tokens: { rate: 1000, per: '1m', defaultCost: 0 } } });
+    let count = 0;
+    const loop = async () => {
+      while (count < 30) await limiter.run(({ setCost }) => (count++, setCost({ tokens: 100 })));
+    };
+    loop().catch(ignore);
+    await cluster.advance('30s');
+    expect([count, limiter.backlog]).toEqual([11, 1]);
+    await cluster.advance('40s');
+    expect(count).toBeGreaterThan(19);
+  });
+
   test.each(['in the function', 'after the function'])('counts an excess that is reported %s', async (when) => {
     const { cluster, a, b } = await open();
     const limits = tokensOf(100, '1m');

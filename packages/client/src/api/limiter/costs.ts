@@ -27,7 +27,7 @@ export function estimatesOf(quotas: readonly Quota[], cost: LimiterCost): readon
   });
 }
 
-export function amountIn(cost: LimiterCost, { key }: Quota): number | undefined {
+export function amountIn(cost: Partial<LimiterCost>, { key }: Quota): number | undefined {
   return key !== undefined && Object.hasOwn(cost, key) ? cost[key] : undefined;
 }
 

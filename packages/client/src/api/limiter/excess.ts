@@ -18,9 +18,16 @@ export function chargeExcess({ parts: { core }, ledger }: Shared, quota: Quota, 
     charge?.begin(nowMs);
     charge?.end(nowMs, cost);
   };
-  void block
-    .ask(false, resolve)
+  const onQueued = (): void => {
+    ledger.debts.set(quota.wireName, paid);
+    resolve();
+  };
+  const paid: Promise<void> = block
+    .ask(false, onQueued)
     .then(onGranted, () => block.release())
-    .finally(resolve);
+    .finally(() => {
+      if (ledger.debts.get(quota.wireName) === paid) ledger.debts.delete(quota.wireName);
+      resolve();
+    });
   return promise.finally(() => timers.waits.remove(alarm));
 }

@@ -28,6 +28,8 @@ export class Notices {
   readonly #parts: ClientParts;
   /** By the limiter's name. */
   readonly #latest = new Map<string, { readonly notice: Promise<Notice>; readonly untilMs: number }>();
+  /** The pending reads of rates, by their `wireName`. */
+  readonly #rates = new Map<string, Promise<NameInfo>>();
   readonly #announcing = new Set<string>();
 
   constructor(parts: ClientParts) {
@@ -43,6 +45,22 @@ export class Notices {
     const notice = read.then(noticeOf);
     core.timers.lastingAlarmIn(READ_SHARED_MS, this.#share(name, notice, nowMs + READ_SHARED_MS), false);
     return notice;
+  }
+
+  /** The calls that time out together share one read. */
+  readRate({ wireName }: Quota): Promise<NameInfo> {
+    const read = (): Promise<NameInfo> =>
+      (this.#parts.core.calls.read('inspect', [wireName]) as Promise<NameInfo>).finally(() =>
+        this.#rates.delete(wireName),
+      );
+    const state = this.#rates.get(wireName) ?? read();
+    this.#rates.set(wireName, state);
+    return state;
+  }
+
+  /** Whether this client is writing a pause. */
+  isPausing(name: string): boolean {
+    return this.#latest.get(name)?.untilMs === Number.POSITIVE_INFINITY;
   }
 
   /** Returns a function that ends the sharing. */

@@ -1,4 +1,6 @@
 import { LockdError, ofLock } from '../../errors/errors.ts';
+import type { NameInfo } from '../../protocol/index.ts';
+import type { Limits } from '../options/limiter-options.ts';
 import type { Quota } from './quota.ts';
 import type { Shared } from './shared.ts';
 
@@ -8,9 +10,12 @@ export const ANSWER_MS = 1000;
 /** What keeps a call from starting. It ends a call whose `wait` is over, which then rejects with `refusalOf` it. */
 export class Obstacle extends Error {
   readonly retryAfterMs: number | undefined;
+  /** Set if a rate is used up. */
+  readonly quota: Quota | undefined;
 
-  constructor(text: string, retryAfterMs?: number) {
+  constructor(text: string, retryAfterMs?: number, quota?: Quota) {
     super(text);
+    this.quota = quota;
     this.retryAfterMs = retryAfterMs;
   }
 }
@@ -24,14 +29,22 @@ export function paused(restMs: number): Obstacle {
 }
 
 /** `restMs` is the cluster's figure, which it has only for permits that are left to the leader. */
-export function usedUp({ key, perMs, marginMs }: Quota, restMs?: number): Obstacle {
+export function usedUp(quota: Quota, restMs?: number): Obstacle {
+  const { key, perMs, marginMs } = quota;
   const rate = key === undefined ? 'rate' : `rate ${JSON.stringify(key)}`;
-  return new Obstacle(`its ${rate} is used up`, restMs ?? Math.ceil(perMs + marginMs));
+  return new Obstacle(`its ${rate} is used up`, restMs ?? Math.ceil(perMs + marginMs), quota);
+}
+
+interface Call {
+  readonly name: string;
+  readonly waitMs: number;
+  readonly limits: () => Limits;
 }
 
 /** Returns the error of a call that has not started within `waitMs`. It has a `cause` unless a limit is the reason. */
-export async function refusalOf(shared: Shared, name: string, waitMs: number, last: Obstacle): Promise<LockdError> {
-  const found = waitMs === 0 ? last : await reviewed(shared, name, last);
+export async function refusalOf(shared: Shared, call: Call, last: Obstacle): Promise<LockdError> {
+  const { name, waitMs } = call;
+  const found = waitMs === 0 ? last : await reviewed(shared, call, last);
   const cause = found === SLOW_CLUSTER ? shared.parts.core.noResponse(ANSWER_MS, 'not-applied') : found;
   const when = waitMs === 0 ? 'now' : `within ${waitMs} ms`;
   const start = `the limiter ${JSON.stringify(name)} could not start the call ${when}: ${cause.message}`;
@@ -45,12 +58,25 @@ export async function refusalOf(shared: Shared, name: string, waitMs: number, la
 }
 
 /** What a waiting call knows may be from before an outage or a pause, so this reads once more. */
-function reviewed({ parts: { core }, notices }: Shared, name: string, last: Obstacle): Promise<Error> {
+function reviewed({ parts: { core }, notices }: Shared, { name, limits }: Call, last: Obstacle): Promise<Error> {
+  const read = async (): Promise<Obstacle> => {
+    const { quotas } = limits();
+    const [{ pausedMs }, ...rates] = await Promise.all([
+      notices.read(name),
+      ...quotas.map((quota) => notices.readRate(quota)),
+    ]);
+    if (pausedMs > 0) return paused(pausedMs);
+    // Calls that wait for a rate hold permits of the concurrency.
+    const at = quotas.findIndex(({ wireName }, n) =>
+      last.quota === undefined
+        ? last !== SLOW_CLUSTER && (rates[n] as NameInfo).waiterCount > 0
+        : wireName === last.quota.wireName,
+    );
+    const { holderCount, reservations: [oldest] = [] } = rates[at] ?? {};
+    return at === -1 ? last : usedUp(quotas[at] as Quota, holderCount === 0 ? oldest?.restMs : undefined);
+  };
   return new Promise((resolve) => {
     const cancel = core.timers.lastingAlarmIn(ANSWER_MS, () => resolve(SLOW_CLUSTER), true);
-    void notices
-      .read(name)
-      .then(({ pausedMs }) => resolve(pausedMs > 0 ? paused(pausedMs) : last), resolve)
-      .finally(cancel);
+    void read().then(resolve, resolve).finally(cancel);
   });
 }

@@ -20,15 +20,6 @@ export class Pool {
     return this.#blocks.length === 0;
   }
 
-  get cost(): number {
-    return this.#cost;
-  }
-
-  /** Whether fewer permits would do. */
-  get isOversized(): boolean {
-    return this.quota.permitsFor(this.#cost) < this.#permits;
-  }
-
   /** The block covers `cost` by itself. */
   add(block: Block, cost: number): void {
     const sinceMs = ({ since }: Block): number => since?.monotonicMs ?? 0;
@@ -38,14 +29,14 @@ export class Pool {
     this.free(0);
   }
 
-  /** Cancels the oldest blocks, as far as the others cover the remaining costs. */
+  /** Frees the oldest permits, as far as the others cover the remaining costs. */
   free(cost: number): void {
     this.#cost -= cost;
     for (let oldest = this.#blocks[0]; oldest !== undefined; oldest = this.#blocks[0]) {
-      if (this.quota.worthOf(this.#permits - oldest.permits) < this.#cost) return;
-      this.#permits -= oldest.permits;
+      const freed = oldest.trim((permits) => this.quota.worthOf(this.#permits - permits) >= this.#cost);
+      this.#permits -= freed;
+      if (oldest.permits > 0) return;
       this.#blocks.shift();
-      oldest.cancel();
     }
   }
 

@@ -13,6 +13,8 @@ const SHORT_NAMED_PERIOD_MS = 300_000;
 /** So many milliseconds of a rate may be asked for at once. */
 const ASKED_AHEAD_MS = 100;
 const MIN_ASKED_SHARE = 0.02;
+/** The unit of a refund. A long period has few blocks, so there it is one permit. */
+const PIECE_SHARE = 0.001;
 
 interface QuotaSpec extends Rate {
   /** Its name in `rates`. Undefined for the option `rate`. */
@@ -74,8 +76,17 @@ export class Quota implements QuotaSpec {
     return (permits * this.count) / this.permits;
   }
 
-  permitsFor(cost: number): number {
-    return Math.min(this.permits, Math.ceil((cost * this.permits) / this.count));
+  /**
+   * Splits the permits for a cost into acquires, largest first. The lock table frees only whole grants, so those of a
+   * named rate double in size: some of them then add up to any refund.
+   */
+  piecesFor(cost: number): number[] {
+    const permits = Math.min(this.permits, Math.ceil((cost * this.permits) / this.count));
+    const smallest = this.key === undefined ? permits : this.isLeftToLeader ? 1 : Math.ceil(this.permits * PIECE_SHARE);
+    const pieces: number[] = [];
+    for (let sum = 0; sum < permits; sum += pieces.at(-1) as number)
+      pieces.push(Math.min(Math.max(sum, smallest), permits - sum, LIMITS.maxPermitsPerAcquire));
+    return pieces.sort((a, b) => b - a);
   }
 
   withCount(count: number): Quota {

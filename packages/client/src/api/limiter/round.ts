@@ -5,7 +5,7 @@ import { Block } from './block.ts';
 import { Charge } from './charge.ts';
 import { type Notice, quotasInForce } from './notices.ts';
 import { type Obstacle, paused, usedUp } from './obstacle.ts';
-import type { Quota } from './quota.ts';
+import { type Quota, SLACK_MS } from './quota.ts';
 import type { Shared } from './shared.ts';
 import type { Start } from './start.ts';
 
@@ -22,6 +22,10 @@ export interface RoundHost {
   /** The latest one that a round has read. */
   notice: Notice | undefined;
   onObstacle(round: Round, obstacle: Obstacle): void;
+  /** Called when its calls have waited together for too long. */
+  onSplit(): void;
+  /** Called when so many calls may start, which have not had to wait. */
+  onFree(count: number): void;
   /** Takes starts back, for the next round. */
   takeBack(starts: readonly Start[]): void;
   onEnd(round: Round): void;
@@ -38,6 +42,8 @@ export class Round {
   readonly #quotas: readonly Quota[];
   /** For each quota. */
   readonly #blocks: (Block | undefined)[] = [];
+  /** How often one of its requests has had to wait. */
+  #queuedCount = 0;
 
   /** The starts have equal rates. One that does not wait is alone. */
   constructor(host: RoundHost, starts: readonly Start[], quotas: readonly Quota[]) {
@@ -72,12 +78,18 @@ export class Round {
   /** Asks for all missing and stale blocks in one frame, beside the read. */
   async #attempt(): Promise<void> {
     const { shared, name } = this.#host;
-    void shared.notices.read(name);
+    const { timers, debts } = shared.ledger;
+    // A call without a cost asks for nothing, so it would not queue behind an excess.
+    const owed = this.#quotas.find((quota, at) => debts.has(quota.wireName) && this.#costOf(quota, at) === 0);
+    if (owed !== undefined) return await this.#awaitDebt(owed);
+    const [read, askedMs, queuedCount] = [shared.notices.read(name), timers.now().monotonicMs, this.#queuedCount];
     const asked = this.#quotas.map((quota, at) => this.#ask(quota, at));
     for (const granted of asked) countAsHandled(granted);
     for (const granted of asked) await granted;
-    if (this.starts.size === 0) return;
-    const notice = await shared.notices.read(name);
+    // After a wait, the next attempt reads again, beside the renewal of the blocks.
+    if (this.starts.size === 0 || this.#queuedCount > queuedCount) return;
+    const isRecent = timers.now().monotonicMs - askedMs <= SLACK_MS && !shared.notices.isPausing(name);
+    const notice = await (isRecent ? read : shared.notices.read(name));
     if (this.starts.size === 0) return;
     if (notice.pausedMs > 0) return await this.#awaitEndOfPause(notice.pausedMs);
     this.#host.notice = notice;
@@ -98,6 +110,7 @@ export class Round {
     const onQueued = (): void => {
       // All clients wait for the rates in one order, and meanwhile keep none of a later one. So they cannot deadlock.
       this.#cancelFrom(at + 1);
+      this.#queuedCount += 1;
       if (isShared) cancelSplit ??= core.timers.lastingAlarmIn(TOGETHER_MS, () => this.#split(block), false);
       this.#host.onObstacle(this, usedUp(quota));
     };
@@ -112,8 +125,17 @@ export class Round {
 
   #split(block: Block): void {
     if (!block.isQueued) return;
+    this.#host.onSplit();
     this.#host.takeBack([...this.starts].slice(1));
     this.#cancelFrom(0);
+  }
+
+  async #awaitDebt(quota: Quota): Promise<void> {
+    if (this.#first.isTry) throw usedUp(quota);
+    const debt = this.#host.shared.ledger.debts.get(quota.wireName);
+    this.#cancelFrom(0);
+    this.#host.onObstacle(this, usedUp(quota));
+    await debt;
   }
 
   async #awaitEndOfPause(firstRestMs: number): Promise<void> {
@@ -135,6 +157,7 @@ export class Round {
       return block && Charge.allOf(shared.ledger, block, costs);
     });
     this.#blocks.length = 0;
+    if (this.#queuedCount === 0) this.#host.onFree(this.starts.size);
     for (const [place, start] of this.#end().entries()) {
       const shares = this.#quotas.map((quota, at) => ({
         quota,

@@ -13,7 +13,7 @@ export type LimiterPermit = HeldLock & {
    * Replaces the call's `cost` with what the provider has reported. When the function ends, a rest goes back, and an
    * excess delays later calls. It never throws: after a wrong argument, it warns, and the estimate stays.
    */
-  readonly setCost: (cost: LimiterCost) => void;
+  readonly setCost: (cost: Partial<LimiterCost>) => void;
 };
 
 /** The function of `limiter.run`. */
@@ -43,7 +43,7 @@ export function runCall<Value>(
   const { quotas, maxHoldMs, concurrency } = limits;
   let costs = estimates;
   let hasEnded = false;
-  const setCost = (cost: LimiterCost): void => {
+  const setCost = (cost: Partial<LimiterCost>): void => {
     const problem = costProblem(quotas, cost, 'the argument of `setCost`');
     if (problem === undefined) costs = quotas.map((quota, at) => amountIn(cost, quota) ?? (costs[at] as number));
     else warnOnce('LOCKD_INVALID', `the limiter ${JSON.stringify(lock.name)} keeps an estimate: ${problem}`, 'setCost');

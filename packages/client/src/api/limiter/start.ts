@@ -5,6 +5,7 @@ import type { Allowance } from './allowance.ts';
 /** One call's request to the rates. It resolves with an `allowance`, or without one if the call must ask again. */
 export class Start extends Deferred<void> {
   readonly limits: Limits;
+  readonly group: string;
   /** For each of `limits.quotas`. */
   readonly costs: readonly number[];
   readonly isTry: boolean;
@@ -14,10 +15,11 @@ export class Start extends Deferred<void> {
   round: { remove(start: Start): void } | undefined;
   allowance: Allowance | undefined;
 
-  constructor(limits: Limits, costs: readonly number[], isTry: boolean, onObstacle: () => void) {
+  constructor(limits: Limits, group: string, costs: readonly number[], isTry: boolean, onObstacle: () => void) {
     super();
     countAsHandled(this.promise);
     this.limits = limits;
+    this.group = group;
     this.costs = costs;
     this.isTry = isTry;
     this.onObstacle = onObstacle;

@@ -4,7 +4,7 @@ import { Failures } from '../../../src/api/each/failures.ts';
 
 function failuresOf(count: number, errorOf: (item: number) => unknown): EachFailure[] {
   const failures = new Failures();
-  for (let item = 0; item < count; item++) failures.add({ label: `${item}`, id: `${item}` }, errorOf(item));
+  for (let item = 0; item < count; item++) failures.add({ label: `${item}`, id: `${item}` }, { error: errorOf(item), isPermanent: false });
   return Reflect.get(failures.toError(false), 'failures');
 }
 
@@ -13,7 +13,7 @@ test('200 different codes do not hide a TypeError', () => {
     code < 200 ? Object.assign(new Error('no'), { code }) : new TypeError('bug'),
   );
   expect(failures.map(({ count }) => count)).toEqual([...Array(10).fill(1), 190, 1]);
-  expect(failures.at(-1)).toEqual({ error: new TypeError('bug'), count: 1, ids: ['200'] });
+  expect(failures.at(-1)).toMatchObject({ error: new TypeError('bug'), count: 1, ids: ['200'] });
 });
 
 test('12,000 different errors give 21 kinds, of at most 10,000 IDs', () => {
@@ -25,5 +25,5 @@ test('thrown values that are no errors share a kind', () => {
   const { proxy, revoke } = Proxy.revocable({}, {});
   revoke();
   const values = ['text', undefined, null, Symbol('thrown'), proxy];
-  expect(failuresOf(5, (item) => values[item])).toEqual([{ error: 'text', count: 5, ids: ['0', '1', '2', '3', '4'] }]);
+  expect(failuresOf(5, (item) => values[item])).toMatchObject([{ error: 'text', count: 5, ids: ['0', '1', '2', '3', '4'] }]);
 });
