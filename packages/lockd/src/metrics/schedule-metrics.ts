@@ -1,5 +1,4 @@
-import { SCHEDULE_STATES, type ScheduleState } from '@lockd/client/protocol';
-import type { ScheduleTotals } from '../requests/schedule-listing.ts';
+import { SCHEDULE_STATES, type ScheduleCounts, type ScheduleState } from '@lockd/client/protocol';
 import type { Clock } from '../support/clock.ts';
 import type { MetricsRegistry } from './registry.ts';
 
@@ -7,6 +6,10 @@ import type { MetricsRegistry } from './registry.ts';
 const MAX_AGE_MS = 300_000;
 /** Enough for about 50 schedules with new records, or thousands without. */
 const SLICES_IN_SCRAPE = 16;
+
+export interface ScheduleTotals extends Readonly<Record<'all' | 'paused', ScheduleCounts>> {
+  readonly unfinishedTicks: Readonly<Record<'batch' | 'other', number>>;
+}
 
 /**
  * Declares the gauges of the schedules. Each scrape starts a count. A count that takes longer than a few slices
@@ -49,7 +52,10 @@ export function declareScheduleMetrics(
   );
   metrics.gauge(
     'lockd_schedule_ticks_unfinished',
-    'Failed ticks of `lockd_schedules` that a rerun can still finish, also after later successes. At most 100 count for each schedule.',
-    () => totals()?.unfinishedTicks,
+    'Failed ticks of `lockd_schedules` that a rerun can still finish, also after later successes. The label `kind` is batch if the run has called `each`, and otherwise other. At most 100 count for each schedule.',
+    () => {
+      const counts = totals()?.unfinishedTicks;
+      return counts && Object.entries(counts).map(([kind, value]) => ({ labels: { kind }, value }));
+    },
   );
 }

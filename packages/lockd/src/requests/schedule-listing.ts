@@ -18,6 +18,7 @@ import {
   TICKS_LISTED,
 } from '../explain/schedule-report.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import type { ScheduleTotals } from '../metrics/schedule-metrics.ts';
 import type { Clock } from '../support/clock.ts';
 import type { ListQuery } from './lock-search.ts';
 import { UnfinishedTicks } from './unfinished-ticks.ts';
@@ -34,10 +35,6 @@ const FREE: Occupants = { holders: [] };
 
 type Scope = Pick<ListQuery, 'prefix' | 'after' | 'isVisible'>;
 type Sliced<Result> = Generator<void, Result, void>;
-
-export interface ScheduleTotals extends Readonly<Record<'all' | 'paused', ScheduleCounts>> {
-  readonly unfinishedTicks: number;
-}
 
 interface Work {
   cost: number;
@@ -66,7 +63,7 @@ export class ScheduleListing {
   *count(): Sliced<ScheduleTotals> {
     const scope = { prefix: '', after: undefined, isVisible: undefined };
     const [all, paused, work] = [{ ...NONE }, { ...NONE }, { cost: 0 }];
-    let unfinishedTicks = 0;
+    const unfinishedTicks = { batch: 0, other: 0 };
     for (const name of this.#names(scope)) {
       if (isSliceOver(work)) yield;
       const state = this.#stateOf(name, work);
@@ -74,7 +71,7 @@ export class ScheduleListing {
       all[state]++;
       const nowMs = this.#clock.wallMs();
       if (pauseOf(this.#occupantsOf(name, nowMs), nowMs) !== undefined) paused[state]++;
-      unfinishedTicks += this.#unfinishedOf(name, work).length;
+      for (const { hasSteps } of this.#unfinishedOf(name, work)) unfinishedTicks[hasSteps ? 'batch' : 'other']++;
     }
     return { all, paused, unfinishedTicks };
   }
@@ -160,10 +157,11 @@ export class ScheduleListing {
     const hasSuccess = report?.ticks.some(({ outcome }) => outcome === 'succeeded') === true;
     if (!hasSuccess && records < Math.min(completionCount, RECORDS_SEARCHED))
       return this.#rowOf(name, work, RECORDS_SEARCHED);
-    return report && { ...rowOf(name, { ...report, state }, nowMs), unfinished: this.#unfinishedOf(name, work) };
+    const unfinished = this.#unfinishedOf(name, work).map(({ scheduledAt }) => scheduledAt);
+    return report && { ...rowOf(name, { ...report, state }, nowMs), unfinished };
   }
 
-  #unfinishedOf(name: string, work: Work): number[] {
+  #unfinishedOf(name: string, work: Work): ReturnType<UnfinishedTicks['of']> {
     return this.#unfinished.of(name, this.#clock.wallMs(), () => void (work.cost += RECORD_COST));
   }
 }

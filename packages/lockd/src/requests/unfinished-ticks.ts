@@ -24,11 +24,13 @@ export class UnfinishedTicks {
   }
 
   /** Latest first. `onVisit` is called for each failed tick. */
-  of(name: string, nowMs: number, onVisit: () => void): number[] {
+  of(name: string, nowMs: number, onVisit: () => void): { readonly scheduledAt: number; readonly hasSteps: boolean }[] {
     const failed = [...new Set(this.#table.failedTicks(name))].sort((a, b) => b - a).slice(0, MAX_TICKS);
-    return failed.filter((tick) => {
+    return failed.flatMap((scheduledAt) => {
       onVisit();
-      return isOpen(this.#read(unfinishedNameOf(name, tick)), nowMs) && !this.#table.hasLatch(madeUpNameOf(name, tick));
+      const tick = this.#read(unfinishedNameOf(name, scheduledAt));
+      const isListed = isOpen(tick, nowMs) && !this.#table.hasLatch(madeUpNameOf(name, scheduledAt));
+      return isListed ? { scheduledAt, hasSteps: tick.hasSteps } : [];
     });
   }
 

@@ -4,7 +4,8 @@ import { Failures } from '../../../src/api/each/failures.ts';
 
 function failuresOf(count: number, errorOf: (item: number) => unknown): EachFailure[] {
   const failures = new Failures();
-  for (let item = 0; item < count; item++) failures.add({ label: `${item}`, id: `${item}` }, { error: errorOf(item), isPermanent: false });
+  for (let item = 0; item < count; item++)
+    failures.add({ label: `${item}`, id: `${item}` }, { error: errorOf(item), isPermanent: false });
   return Reflect.get(failures.toError(false), 'failures');
 }
 
@@ -25,5 +26,7 @@ test('thrown values that are no errors share a kind', () => {
   const { proxy, revoke } = Proxy.revocable({}, {});
   revoke();
   const values = ['text', undefined, null, Symbol('thrown'), proxy];
-  expect(failuresOf(5, (item) => values[item])).toMatchObject([{ error: 'text', count: 5, ids: ['0', '1', '2', '3', '4'] }]);
+  expect(failuresOf(5, (item) => values[item])).toMatchObject([
+    { error: 'text', count: 5, ids: ['0', '1', '2', '3', '4'] },
+  ]);
 });

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { settingsOf } from '../../../src/api/options/schedule-options.ts';
+import { settingsOf } from '../../../src/api/schedule/settings.ts';
 import { connected } from '../../support/setup.ts';
 
 const JANUARY = Date.parse('2027-01-15T12:00Z');

@@ -24,7 +24,7 @@ test('an operator finds the failed items and finishes them, under an access file
     const response = await fetch(`${clientUrl.replace('ws', 'http')}/metrics`, {
       headers: { authorization: 'Bearer root' },
     });
-    return /^lockd_schedule_ticks_unfinished (\d+)/m.exec(await response.text())?.[1];
+    return /^lockd_schedule_ticks_unfinished\{kind="batch"\} (\d+)/m.exec(await response.text())?.[1];
   };
 
   for (const args of [['why', 'billing/invoices'], ['schedules']]) {
