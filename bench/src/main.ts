@@ -20,6 +20,7 @@ import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
 import { type MemoryOptions, runMemory } from './scenarios/memory.ts';
 import { type NetworkLatencyOptions, runNetworkLatency } from './scenarios/network-latency.ts';
 import { runSchedules, type SchedulesOptions } from './scenarios/schedules.ts';
+import { runSpread, type SpreadOptions } from './scenarios/spread.ts';
 import { runStability, type StabilityOptions } from './scenarios/stability.ts';
 import { runWithLock } from './scenarios/with-lock.ts';
 import { runWithLockInCloud } from './scenarios/with-lock-cloud.ts';
@@ -410,6 +411,16 @@ withCommon(program.command('limiter'))
   .action(async (options: CommonOptions & LimiterOptions) => {
     if (options.seconds < 5) program.error('--seconds is at least 5');
     await runReport(options, (context) => runLimiter(context, options));
+  });
+
+withCommon(program.command('spread'))
+  .description('spread through deploys and a crash: moves, the time without an owner, and traffic')
+  .option('--items <list>', 'numbers of items', wholeNumbers, [200, 5000])
+  .option('--instances <list>', 'numbers of instances, each at least 2', wholeNumbers, [3, 10])
+  .option('--step <s>', 'time between two steps of a deploy', positiveNumber, 5)
+  .action(async (options: CommonOptions & SpreadOptions) => {
+    if (options.instances.some((count) => count < 2)) program.error('--instances is at least 2');
+    await runReport(options, (context) => runSpread(context, options));
   });
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
