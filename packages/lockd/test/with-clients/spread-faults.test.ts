@@ -105,6 +105,15 @@ describe('an instance on which every item fails', () => {
   });
 });
 
+test('the items of a closing instance go to the others if its successor is broken', async () => {
+  const { cluster, fleet } = await balanced();
+  await fleet.start('d', { work: fail });
+  await cluster.advance('5s');
+  await fleet.close('a');
+  await cluster.advance(4500);
+  expect(fleet.running).toEqual(fleet.list);
+});
+
 describe('after an outage of the database', () => {
   test('all items run again, and new instances get their shares', async () => {
     const { cluster, fleet } = await open(300);

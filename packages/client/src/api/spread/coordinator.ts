@@ -80,6 +80,12 @@ export class Coordinator<Id extends SpreadId> {
     return contradictor !== undefined && this.#membership?.members.includes(contradictor) === true;
   }
 
+  /** Whether a plan can give this member more items. */
+  get #hasRoom(): boolean {
+    const [{ ids }, { members }] = [this.#items as Items<Id>, this.#membership as Membership];
+    return this.candidacies.size < ids.size / members.length;
+  }
+
   #summary(): ListSummary {
     const { ids, digest } = this.#items as Items<Id>;
     return { count: ids.size, digest: this.#isOutdated ? undefined : digest };
@@ -108,7 +114,9 @@ export class Coordinator<Id extends SpreadId> {
       this.#reader.doubt();
     }
     if (haveMembersChanged) this.#pace.membersChanged(this.#nowMs);
-    if (isUrgent) this.#pace.surveyAtOnce();
+    if (isUrgent && this.#hasRoom) this.#pace.surveyAtOnce();
+    // One survey then shows whether the others have taken the items, and it does not slow theirs.
+    else if (isUrgent) this.#pace.surveyAt(this.#nowMs + UNCLAIMED_MS);
     // The new list usually arrives earlier, and starts a survey too.
     if (isAnnounced) this.#pace.surveyAt(this.#nowMs + (this.#isOutdated ? UNCLAIMED_MS : 0));
     this.#sleeper.wake();
