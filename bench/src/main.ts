@@ -431,6 +431,6 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
 try {
   await program.parseAsync();
 } catch (error) {
-  process.stderr.write(`${error instanceof Error ? (error.stack ?? error.message) : String(error)}\n`);
+  process.stderr.write(`${Error.isError(error) ? (error.stack ?? error.message) : String(error)}\n`);
   process.exitCode = 1;
 }

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -25,16 +25,13 @@ import { WORKLOADS } from '../src/workload/messages.ts';
 const s = 1e9;
 
 test('the Jepsen-style harness refuses an output directory that is not empty, and names what it contains', () => {
-  const directory = mkdtempSync(join(tmpdir(), 'lockd-run-'));
-  try {
-    expect(emptyDirectory(directory)).toBe(directory);
-    expect(emptyDirectory(join(directory, 'nodes'))).toBe(join(directory, 'nodes'));
-    expect(() => emptyDirectory(directory)).toThrow(/holds nodes, perhaps of an earlier run/);
-    writeFileSync(join(directory, 'notes'), '');
-    expect(() => emptyDirectory(join(directory, 'notes'))).toThrow(RunDirectoryError);
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
+  using temporary = mkdtempDisposableSync(join(tmpdir(), 'lockd-run-'));
+  const directory = temporary.path;
+  expect(emptyDirectory(directory)).toBe(directory);
+  expect(emptyDirectory(join(directory, 'nodes'))).toBe(join(directory, 'nodes'));
+  expect(() => emptyDirectory(directory)).toThrow(/holds nodes, perhaps of an earlier run/);
+  writeFileSync(join(directory, 'notes'), '');
+  expect(() => emptyDirectory(join(directory, 'notes'))).toThrow(RunDirectoryError);
 });
 
 describe('the schedule of faults', () => {

@@ -36,7 +36,8 @@ export async function bundle(
   const common = {
     absWorkingDir: root,
     bundle: true,
-    target: 'es2023',
+    // An older runtime must be able to load the code that refuses it, and Safari has no later syntax.
+    target: 'es2025',
     legalComments: 'none',
     metafile: true,
     logLevel: 'warning',

@@ -38,7 +38,7 @@ export async function buildWebPage({ sources, module }: typeof STATUS_PAGE): Pro
     minify: true,
     format: 'iife',
     platform: 'browser',
-    target: 'es2022',
+    target: 'es2025',
     legalComments: 'none',
     metafile: true,
     logLevel: 'warning',

@@ -63,7 +63,7 @@ export class RedisConnection {
       if (reply === undefined) break;
       offset = reply.end;
       const request = this.#pending[this.#head++];
-      if (reply.value instanceof Error) request?.reject(reply.value);
+      if (Error.isError(reply.value)) request?.reject(reply.value);
       else request?.resolve(reply.value);
     }
     this.#received = this.#received.slice(offset);

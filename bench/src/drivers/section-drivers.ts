@@ -73,7 +73,7 @@ export async function connectRedlock(spec: DriverSpec, { ttlMs }: ConnectOptions
       return body();
     };
     const ignoreGivingUp = (error: unknown): void => {
-      const hasGivenUp = !call.hasEntered && error instanceof Error && error.name === 'ExecutionError';
+      const hasGivenUp = !call.hasEntered && Error.isError(error) && error.name === 'ExecutionError';
       if (!hasGivenUp || clients.some(({ status }) => status !== 'ready')) throw error;
     };
     while (!call.hasEntered) await runOnce(worker, name, enter).catch(ignoreGivingUp);

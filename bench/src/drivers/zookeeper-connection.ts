@@ -70,9 +70,7 @@ export class ZooKeeperConnection {
   /** Resolves when the znode at `path` does not exist, or when its watch fires. The caller must then check again. */
   async gone(path: string): Promise<void> {
     const fired = new Promise<void>((resolve) => {
-      const waiting = this.#watches.get(path);
-      if (waiting === undefined) this.#watches.set(path, [resolve]);
-      else waiting.push(resolve);
+      this.#watches.getOrInsert(path, []).push(resolve);
     });
     try {
       await this.#request((xid) => existsFrame(xid, path, true));

@@ -19,7 +19,7 @@ export class ErrorCounts {
 }
 
 function nameOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
+  if (!Error.isError(error)) return String(error);
   const { code } = error as { code?: unknown };
   return typeof code === 'string' ? code : error.message.slice(0, 80);
 }

@@ -81,7 +81,7 @@ process.on('message', ({ id, request }: RequestMessage) => {
   serve(request).then(
     (answer) => send({ type: 'answer', id, answer }),
     (error: unknown) =>
-      send({ type: 'failed', id, message: error instanceof Error ? (error.stack ?? error.message) : String(error) }),
+      send({ type: 'failed', id, message: Error.isError(error) ? (error.stack ?? error.message) : String(error) }),
   );
 });
 process.on('disconnect', () => process.exit(0));

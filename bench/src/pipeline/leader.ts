@@ -83,9 +83,7 @@ export class Leader {
   #apply(asked: readonly Asked[]): void {
     const answers = new Map<WebSocket, number[]>();
     const answer = ({ client, request: [id] }: Asked): void => {
-      const done = answers.get(client);
-      if (done === undefined) answers.set(client, [id]);
-      else done.push(id);
+      answers.getOrInsert(client, []).push(id);
     };
     for (const one of asked) {
       const [, wants, name] = one.request;

@@ -70,6 +70,6 @@ function queueNote(line: HistoryLine, at: (instantNs: number) => string): string
 
 /** Builds the report of one violation. `window` has the operations that show it, which are described in time order. */
 export function failure(key: string, what: string, window: readonly HistoryLine[], originNs: number): Failure {
-  const inOrder = [...window].sort((a, b) => a.call - b.call);
+  const inOrder = window.toSorted((a, b) => a.call - b.call);
   return { key, what, story: inOrder.map((line) => describeLine(line, originNs)), window: inOrder };
 }

@@ -198,12 +198,7 @@ export class Network {
 
   #count(from: string, to: string): { passedBytes: number; withheldBytes: number; resets: number } {
     const link = `${from}>${to}`;
-    let counters = this.#counters.get(link);
-    if (counters === undefined) {
-      counters = { passedBytes: 0, withheldBytes: 0, resets: 0 };
-      this.#counters.set(link, counters);
-    }
-    return counters;
+    return this.#counters.getOrInsertComputed(link, () => ({ passedBytes: 0, withheldBytes: 0, resets: 0 }));
   }
 }
 

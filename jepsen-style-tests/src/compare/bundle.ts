@@ -8,12 +8,12 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join, relative, sep } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 import { applyEdits, type Edit } from '../sim/planted/edit.ts';
 import { UsageError } from '../usage.ts';
 
-export const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+export const ROOT = join(import.meta.dirname, '../../..');
 const DRIVER = 'jepsen-style-tests/src/compare';
 const SOURCES = ['packages', 'jepsen-style-tests/src', 'tsconfig*.json'];
 /** These define the workload and the faults, so every version gets them from this checkout. */

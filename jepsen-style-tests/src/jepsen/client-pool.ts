@@ -87,7 +87,7 @@ export class ClientPool {
     this.lastFrozenSet = set;
     this.#store.watchedSet = set;
     return waitFor(
-      () => [...this.#processes].find((client) => client.atWork.has(set) && !client.isPaused),
+      () => this.#processes.values().find((client) => client.atWork.has(set) && !client.isPaused),
       timeoutMs,
       5,
       signal,

@@ -63,21 +63,27 @@ export class Collector {
   take(client: string, report: WorkerReport): void {
     switch (report.type) {
       case 'begin':
-        push(nested(this.#begun, client), report.line.owner as string, report.line);
+        this.#begun
+          .getOrInsertComputed(client, () => new Map())
+          .getOrInsert(report.line.owner as string, [])
+          .push(report.line);
         return;
       case 'drop':
         this.#begun.get(client)?.delete(report.owner);
         return;
       case 'hold':
-        push(nested(this.#granted, client), report.owner, {
-          key: report.key,
-          token: report.token,
-          mayEnd: report.mayEnd,
-          mode: undefined,
-        });
+        this.#granted
+          .getOrInsertComputed(client, () => new Map())
+          .getOrInsert(report.owner, [])
+          .push({
+            key: report.key,
+            token: report.token,
+            mayEnd: report.mayEnd,
+            mode: undefined,
+          });
         return;
       case 'releasing':
-        nested(this.#releasing, client).set(report.owner, report.at);
+        this.#releasing.getOrInsertComputed(client, () => new Map()).set(report.owner, report.at);
         return;
       case 'line':
         this.#line(client, report.line);
@@ -93,7 +99,7 @@ export class Collector {
         this.stalls++;
         return;
       case 'added':
-        push(this.added, report.set, report.element);
+        this.added.getOrInsert(report.set, []).push(report.element);
         return;
       case 'rejected':
         this.rejected.set(report.set, (this.rejected.get(report.set) ?? 0) + 1);
@@ -196,7 +202,7 @@ export class Collector {
     this.#writing = this.#writing
       .then(() => to.write(line))
       .catch((error: unknown) => {
-        this.#failed ??= error instanceof Error ? error : new Error(String(error));
+        this.#failed ??= Error.isError(error) ? error : new Error(String(error));
       });
   }
 }
@@ -206,19 +212,4 @@ const SHARING: ReadonlySet<string> = new Set(['shared', 'convert']);
 
 export function workloadOf(key: string): string {
   return key.split(':', 1)[0] as string;
-}
-
-function nested<T>(map: Map<string, Map<string, T>>, key: string): Map<string, T> {
-  let inner = map.get(key);
-  if (inner === undefined) {
-    inner = new Map();
-    map.set(key, inner);
-  }
-  return inner;
-}
-
-function push<T>(map: Map<string, T[]>, key: string, value: T): void {
-  const list = map.get(key);
-  if (list === undefined) map.set(key, [value]);
-  else list.push(value);
 }

@@ -156,7 +156,7 @@ async function runTrack(options: NemesisOptions, track: 'server' | 'client', fau
         startNs,
         endNs: monotonicNs(),
       });
-      if (!signal.aborted) onTrouble(`${fault.kind}: ${error instanceof Error ? error.message : String(error)}`);
+      if (!signal.aborted) onTrouble(`${fault.kind}: ${Error.isError(error) ? error.message : String(error)}`);
     }
     if (track === 'client') {
       onOver({ track, target, startNs, endNs: monotonicNs() });
@@ -166,7 +166,7 @@ async function runTrack(options: NemesisOptions, track: 'server' | 'client', fau
       await cluster.repair();
     } catch (error) {
       onTrouble(
-        `after ${fault.kind} a node could not be started: ${error instanceof Error ? error.message : String(error)}`,
+        `after ${fault.kind} a node could not be started: ${Error.isError(error) ? error.message : String(error)}`,
       );
     }
     if (options.recover !== undefined) await options.recover(fault);

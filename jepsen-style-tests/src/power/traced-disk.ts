@@ -73,7 +73,7 @@ export class TracedDisk {
     const count = model === 'synced' ? this.#committed : random.between(this.#committed, this.#changes.length);
     const folders = new Map<Folder, Map<string, Entry | undefined>>();
     for (const [parent, name, entry] of this.#changes.slice(0, count).flat())
-      folders.set(parent, (folders.get(parent) ?? new Map()).set(name, entry));
+      folders.getOrInsertComputed(parent, () => new Map()).set(name, entry);
     const write = (path: string, entry: Entry): void => {
       if (!('names' in entry)) return writeFileSync(path, model === 'synced' ? entry.synced : torn(entry, random));
       mkdirSync(path, { recursive: true });

@@ -44,6 +44,6 @@ async function main(): Promise<number> {
 }
 
 process.exitCode = await main().catch((error: unknown) => {
-  process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n\n${USAGE}`);
+  process.stderr.write(`${Error.isError(error) ? error.message : String(error)}\n\n${USAGE}`);
   return 2;
 });

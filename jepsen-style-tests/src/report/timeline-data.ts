@@ -28,7 +28,7 @@ export function timelineData({ lines, faults, events, startNs, endNs }: Timeline
   }
   const holds: Hold[] = [];
   const refusals: Refusal[] = [];
-  for (const line of [...lines].sort((a, b) => a.call - b.call)) {
+  for (const line of lines.toSorted((a, b) => a.call - b.call)) {
     if (line.op !== 'acquire') continue;
     const client = clients.of(line.client);
     const key = keys.of(line.key);

@@ -89,9 +89,9 @@ export class Provider {
     const nowNs = monotonicNs();
     this.#starts.push({ atNs: startedNs, tokens });
     if (charge !== undefined) {
-      const keys = this.charges.get(charge.cart) ?? new Set();
+      const keys = this.charges.getOrInsertComputed(charge.cart, () => new Set());
       if (keys.has(charge.idempotencyKey)) this.replayCount += 1;
-      this.charges.set(charge.cart, keys.add(charge.idempotencyKey));
+      keys.add(charge.idempotencyKey);
     }
     if (nowNs - startedNs > MAX_TRAVEL_NS) {
       this.lateCount += 1;

@@ -78,7 +78,7 @@ export function parseOptions(
       },
     }));
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return Error.isError(error) ? error.message : String(error);
   }
   const seed = numberOf(values.seed);
   const range = values.seeds === undefined ? undefined : /^(\d+)\.\.(\d+)$/.exec(values.seeds);

@@ -63,8 +63,7 @@ export class HoldCheck {
     this.#onHold(lines);
     for (const [, , findings] of this.#checks) findings.judged++;
 
-    const window = this.#windows.get(name) ?? [];
-    this.#windows.set(name, window);
+    const window = this.#windows.getOrInsert(name, []);
     if (window.push(lines) < WINDOW_HOLDS) return;
     this.#check(window.flat());
     window.splice(0, WINDOW_HOLDS - OVERLAP_HOLDS);

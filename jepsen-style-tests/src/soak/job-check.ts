@@ -163,7 +163,7 @@ export class JobCheck {
     if (!isFinished && (span === undefined || key < span.first || key >= span.last)) return;
     this.#losses.judged++;
     if (runs.length > 1) this.ticks.restarted++;
-    const [witness] = [...idle].find(([, count]) => count >= IDLE_PROBES) ?? [];
+    const [witness] = idle.entries().find(([, count]) => count >= IDLE_PROBES) ?? [];
     if (isFinished) this.ticks.finished++;
     else if (isReported) this.ticks.failed += Math.min(runs.length, 1);
     else if (runs.length > 0)

@@ -410,7 +410,7 @@ export class Recorder {
     this.#report({
       type: 'error',
       code: error instanceof LockdError ? error.code : 'UNEXPECTED',
-      message: error instanceof Error ? error.message : String(error),
+      message: Error.isError(error) ? error.message : String(error),
     });
   }
 }

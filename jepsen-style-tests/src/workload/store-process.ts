@@ -9,11 +9,7 @@ import type { StoreAnswer, StoreRequest } from './store-client.ts';
 const sets = new Map<string, { values: readonly string[]; token: number }>();
 
 function answer(request: StoreRequest): StoreAnswer {
-  let set = sets.get(request.set);
-  if (set === undefined) {
-    set = { values: [], token: 0 };
-    sets.set(request.set, set);
-  }
+  const set = sets.getOrInsertComputed(request.set, () => ({ values: [], token: 0 }));
   if (request.token !== undefined) {
     if (request.token < set.token) return { ok: false };
     set.token = request.token;

@@ -74,9 +74,9 @@ export class Operator {
     };
     const dialer = dialerOf(context, { host: pod?.host ?? name, process, usesPromises: true });
     const finish = (outcome: unknown): void => {
-      if (outcome instanceof Error && !(outcome instanceof InitError)) world.fail(outcome);
+      if (Error.isError(outcome) && !(outcome instanceof InitError)) world.fail(outcome);
       run.outcome = outcome as InitRun['outcome'];
-      notify(outcome instanceof Error ? `lockd: ${outcome.message}` : 'lockd init has succeeded');
+      notify(Error.isError(outcome) ? `lockd: ${outcome.message}` : 'lockd init has succeeded');
     };
     trace.event(world.nowUs, name, 'runs lockd init', () => `${JSON.stringify(request)} on ${pod?.host ?? name}`);
     if (request.replaces !== undefined) judge.confirmedUs = world.nowUs;

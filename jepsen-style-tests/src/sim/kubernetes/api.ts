@@ -55,9 +55,9 @@ export class ApiServer {
 
   /** Whether this pod has a watch that stays open for another second. */
   isWatchedBy(name: string): boolean {
-    return [...this.#watches.values()].some(
-      ({ pod, process, endUs }) => pod === name && process.isAlive && endUs > this.#world.nowUs + 1_000_000,
-    );
+    return this.#watches
+      .values()
+      .some(({ pod, process, endUs }) => pod === name && process.isAlive && endUs > this.#world.nowUs + 1_000_000);
   }
 
   create(pod: ApiPod): void {

@@ -87,7 +87,7 @@ export class Directories {
       if (known !== registered)
         throw new Violation('true registrations', `${label} has ${known} for ${name}, and the log has ${registered}`);
     }
-    const forgotten = [...this.#removed].find((instanceId) => !driver.hasRemoved(instanceId));
+    const forgotten = this.#removed.values().find((instanceId) => !driver.hasRemoved(instanceId));
     if (forgotten !== undefined)
       throw new Violation('true registrations', `${label} has no record of the removal of ${forgotten}`);
   }

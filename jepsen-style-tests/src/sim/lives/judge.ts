@@ -55,8 +55,7 @@ export class Judge implements TruthEvents {
   onTransition(machine: Machine, event: TraceEvent): void {
     const { type, state } = event;
     this.directories.onTransition(machine, event);
-    const promises = this.#promises.get(machine) ?? { storedIndex: 0, votes: new Map() };
-    this.#promises.set(machine, promises);
+    const promises = this.#promises.getOrInsertComputed(machine, () => ({ storedIndex: 0, votes: new Map() }));
     const isSkip = type === 'snapshot' && state.configuration.voters.join() === machine.name;
     if (isSkip && this.#ends.has(promises.storedIndex)) this.#ends.add(state.lastIndex);
     promises.storedIndex = Math.max(promises.storedIndex, state.stableIndex);
@@ -81,8 +80,7 @@ export class Judge implements TruthEvents {
       this.#ends = new Set([index]);
       this.directories.committed(index, term, entry);
     }
-    const first = this.#entries.get(index) ?? { term, hash, by: label };
-    this.#entries.set(index, first);
+    const first = this.#entries.getOrInsertComputed(index, () => ({ term, hash, by: label }));
     if (first.term !== term || first.hash !== hash)
       throw new Violation('one log', `${label} applies another entry at ${index} than ${first.by} did`);
     this.truth.applies(index, term, entry);
@@ -112,10 +110,12 @@ export class Judge implements TruthEvents {
     const { voters } = state.configuration;
     const supporters = voters.filter((name) => {
       const registered = leader.service?.driver.instanceOf(name);
-      return [...this.#promises].some(
-        ([machine, promises]) =>
-          machine.name === name && (registered ?? machine.instanceId) === machine.instanceId && supports(promises),
-      );
+      return this.#promises
+        .entries()
+        .some(
+          ([machine, promises]) =>
+            machine.name === name && (registered ?? machine.instanceId) === machine.instanceId && supports(promises),
+        );
     });
     if (2 * supporters.length <= voters.length)
       throw new Violation(

@@ -188,7 +188,8 @@ export class Procedures {
     await this.#operator.add(machine);
     machine.start();
     // If a former machine has taken the name, the newcomer's log advises a replacement, which `#settle` performs.
-    const isNameTaken = (): boolean => [...site.stopped].some((old) => old.name === name && this.#isRegistered(old));
+    const isNameTaken = (): boolean =>
+      site.stopped.values().some((old) => old.name === name && this.#isRegistered(old));
     await this.#operator.insist('member-promote', { name }, isNameTaken);
     site.reviewFlags();
   }

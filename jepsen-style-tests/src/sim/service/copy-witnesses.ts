@@ -49,7 +49,7 @@ export class CopyWitnesses {
   /** Returns why the copy must not begin to serve now. */
   objection(): string | undefined {
     const latestUs = Math.max(this.#startedUs, this.#context.world.nowUs - ANSWER_US);
-    const witness = [...this.#sinceUs].find(([, sinceUs]) => sinceUs <= latestUs)?.[0] ?? this.#outdatedBy;
+    const witness = this.#sinceUs.entries().find(([, sinceUs]) => sinceUs <= latestUs)?.[0] ?? this.#outdatedBy;
     if (witness === undefined) return undefined;
     return witness === this.#original ? 'the original runs' : `${witness.id} has committed beyond its log`;
   }

@@ -98,8 +98,7 @@ export class OutcomeCheck implements MessageObserver {
   }
 
   #callsOf(subject: readonly unknown[]): CallRecord[] {
-    const calls = this.#calls.get(subject.join()) ?? [];
-    this.#calls.set(subject.join(), calls);
+    const calls = this.#calls.getOrInsert(subject.join(), []);
     return calls;
   }
 }

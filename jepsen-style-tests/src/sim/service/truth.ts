@@ -153,14 +153,13 @@ export class Truth implements TableSink {
       case OP.acquireAll: {
         const session = command[COMMAND.acquire.session];
         const handle = command[COMMAND.acquire.seq];
-        const requests = this.#requests.get(session) ?? new Map<number, KnownRequest>();
-        this.#requests.set(session, requests);
+        const requests = this.#requests.getOrInsertComputed(session, () => new Map<number, KnownRequest>());
         if (requests.has(handle)) return;
         const request = knownRequest(command, index, term);
         requests.set(handle, request);
         if (request.isThief)
           for (const name of request.names)
-            this.#thieves.set(name, (this.#thieves.get(name) ?? new Set<KnownRequest>()).add(request));
+            this.#thieves.getOrInsertComputed(name, () => new Set<KnownRequest>()).add(request);
         return;
       }
       case OP.cancel: {
@@ -333,9 +332,7 @@ export class Truth implements TableSink {
     request.state = 'waiting';
     this.#admitted(request);
     for (const name of request.names) {
-      const queue = this.#queues.get(name);
-      if (queue === undefined) this.#queues.set(name, [request]);
-      else queue.push(request);
+      this.#queues.getOrInsert(name, []).push(request);
     }
     if (request.stealAfterMs > 0) this.#events.asksHolders(request);
   }

@@ -172,8 +172,7 @@ export class FaultInjector {
     lastsUs: number,
     set: (highest: number) => void,
   ): void {
-    const ofThing = this.#held.get(thing) ?? new Map<string, number[]>();
-    this.#held.set(thing, ofThing);
+    const ofThing = this.#held.getOrInsertComputed(thing, () => new Map<string, number[]>());
     const values = ofThing.get(what) ?? [usual];
     ofThing.set(what, values);
     values.push(value);

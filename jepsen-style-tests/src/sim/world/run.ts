@@ -90,7 +90,7 @@ function describe(error: unknown, trace: Trace): Failure {
     promise,
     isViolation,
     message: isViolation ? error.message : `${promise}: ${String(error)}`,
-    stack: error instanceof Error ? (error.stack ?? '') : '',
+    stack: Error.isError(error) ? (error.stack ?? '') : '',
     events: trace.last(),
   };
 }

@@ -13,9 +13,9 @@ interface Aborted {
 }
 
 /**
- * Keeps the signals of lost locks from being garbage-collected. In Node.js, a signal made by `AbortSignal.any` can forget
- * that it has aborted if its source is collected. Signals that have not aborted are kept by the requests of their
- * session.
+ * Keeps the signals of lost locks from being garbage-collected. In Node.js 26.1 to 26.8, but not in 26.10, a signal made
+ * by `AbortSignal.any` can forget that it has aborted if its source is collected. Signals that have not aborted are
+ * kept by the requests of their session.
  */
 export class AbortedSignals {
   /** The kept signals in the order in which they aborted, from `#first` on. */

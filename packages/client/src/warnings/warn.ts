@@ -133,7 +133,7 @@ function addEvent(code: string, message: string, event: WarningEvent): void {
   const nowMs = clock.wallMs();
   const isIdle = (limit: RateLimit): boolean => limit.isIdle(nowMs);
   // Further subjects share their rate limits, whose counts name them.
-  const isOwn = makeRoom(bySubject, subject, (kinds) => [...kinds.values()].every(isIdle));
+  const isOwn = makeRoom(bySubject, subject, (kinds) => kinds.values().every(isIdle));
   const byKind = entryOf(bySubject, isOwn ? subject : '', (): ByKind => new Map());
   const limit = entryOf(byKind, makeRoom(byKind, kind, isIdle) ? kind : '', () => new RateLimit(code, clock));
   limit.add(message, isOwn ? event : { ...event, label: subject });

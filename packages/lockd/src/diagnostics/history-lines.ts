@@ -201,8 +201,7 @@ function shareOfHold({ identity, isKeyExpiry }: PastHold): string {
 export function compact(bytes: Buffer, share: string | undefined, isCut: boolean): Buffer {
   const removals = new Map<string, { until: number; readonly names: NameCover }>();
   const remove = (of: string, until: number, exceptions: Exceptions): void => {
-    const removal = removals.get(of) ?? { until, names: new NameCover() };
-    removals.set(of, removal);
+    const removal = removals.getOrInsertComputed(of, () => ({ until, names: new NameCover() }));
     removal.until = Math.max(removal.until, until);
     removal.names.addAll(exceptions);
   };

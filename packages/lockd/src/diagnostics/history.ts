@@ -246,8 +246,13 @@ export class History {
   }
 
   #budgetOf(share: string): Budget {
-    const budget = this.#budgets.get(share) ?? { lost: 0, lease: 0, long: 0, contended: 0, pendingLength: 0 };
-    this.#budgets.set(share, budget);
+    const budget = this.#budgets.getOrInsertComputed(share, () => ({
+      lost: 0,
+      lease: 0,
+      long: 0,
+      contended: 0,
+      pendingLength: 0,
+    }));
     return budget;
   }
 

@@ -6,6 +6,7 @@ import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
 import { loadChunk, loadOwnAddon } from '../storage/installation.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
 import { applicationClock } from '../support/clock.ts';
+import { refuseOldRuntime } from './app-thread/runtime.ts';
 import { refuseJsdom } from './app-thread/test-runners.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './thread-bridge/embedded-node.ts';
 import { localTransport } from './thread-bridge/local-transport.ts';
@@ -33,6 +34,7 @@ export async function createNode(
   configuration: NodeConfiguration,
   options: EmbeddingOptions = {},
 ): Promise<EmbeddedNode> {
+  refuseOldRuntime();
   const mistake = mistakeOf(configuration ?? {}, options ?? {});
   if (mistake !== undefined) throw new NodeStartError('configuration', mistake, undefined);
   const { log, onFatal, thread } = options ?? {};

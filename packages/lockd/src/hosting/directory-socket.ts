@@ -14,7 +14,7 @@ import { dialProvenHost, type HostedDirectory } from './host-proof.ts';
 
 const NAME = 'socket';
 const TEMPORARY_NAME = /^socket\.[\da-f]{12}$/;
-/** Some versions of Node.js silently truncate a longer path. */
+/** The longest path of a Unix socket on Linux. */
 const MAX_PATH_BYTES = 107;
 /** Root may host for the directory's owner. The directory's mode and the auth token keep other users out. */
 export const WRITABLE_BY_ALL = 0o666;

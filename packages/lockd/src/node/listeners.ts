@@ -95,7 +95,8 @@ export function listenForClients(
     what: 'clients',
     // Accept more than the frame limit, so that an oversized frame gets an error response.
     maxPayloadBytes: 4 * LIMITS.maxFrameBytes,
-    chooseProtocol: (offered) => [...offered].find((name) => codecFor(name) !== undefined || name === otherProtocol),
+    chooseProtocol: (offered) =>
+      offered.values().find((name) => codecFor(name) !== undefined || name === otherProtocol),
     onSocket: (socket, sender) => served.acceptClient(socket, socket.protocol, policy.arrivalOf(sender)),
     onRequest: (request, response, sender) => {
       if (hosted !== undefined && answerChallenge(hosted, request, response)) return;

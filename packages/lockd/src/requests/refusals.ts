@@ -76,8 +76,7 @@ export class Refusals {
 
   #remember(cause: RefusalCause, credential: string): void {
     this.count++;
-    const lastMs = this.#lastMs.get(cause) ?? new Map<string, number>();
-    this.#lastMs.set(cause, lastMs.set(credential, this.#clock.nowMs()));
+    this.#lastMs.getOrInsertComputed(cause, () => new Map()).set(credential, this.#clock.nowMs());
   }
 
   conditions(): Condition[] {

@@ -158,8 +158,8 @@ export class AccessFile {
         log.info('the access file adds a credential', fields);
         continue;
       }
-      const proofsAdded = [...proofs].filter((proof) => !old.proofs.has(proof)).length;
-      const proofsRemoved = old.proofs.size + proofsAdded - proofs.size;
+      const proofsAdded = proofs.difference(old.proofs).size;
+      const proofsRemoved = old.proofs.difference(proofs).size;
       if (proofsAdded + proofsRemoved > 0 || JSON.stringify(fields) !== JSON.stringify(old.fields))
         log.info('the access file changes a credential', { ...fields, proofsAdded, proofsRemoved });
     }

@@ -144,8 +144,7 @@ function prefixOf(value: JsonValue): string {
   const [written, prefix] = [value.text.slice(1, -1), textOf(value)];
   for (const [mistake, problem] of PREFIX_MISTAKES)
     if (mistake.test(written)) fail(value, `${problem}. ${ESCAPE_HINT}`);
-  if (/[\ud800-\udfff]/u.test(prefix))
-    fail(value, 'a prefix contains half of a surrogate pair: write the whole character');
+  if (!prefix.isWellFormed()) fail(value, 'a prefix contains half of a surrogate pair: write the whole character');
   // Reject invisible characters and text that is not NFC. Names are compared exactly, so the prefix would not match
   // names that look the same.
   if (printable(written) !== written)

@@ -22,8 +22,7 @@ export class RecordAccounts implements NameGroups {
     const users = new Map<string, string[]>();
     for (const credential of credentials)
       for (const prefix of credential.usePrefixes) {
-        const names = users.get(prefix) ?? [];
-        users.set(prefix, names);
+        const names = users.getOrInsert(prefix, []);
         names.push(credential.name);
       }
     const owners: string[][] = [[]];

@@ -20,6 +20,6 @@ export function shellWord(text: string): string {
 
 function bytesOf(character: string): string {
   // No argument can contain these. They stay visible, because a NUL byte would cut the word to another lock's name.
-  if (character === '\0' || /\p{Surrogate}/u.test(character)) return `\\${printable(character)}`;
+  if (character === '\0' || !character.isWellFormed()) return `\\${printable(character)}`;
   return Array.from(new TextEncoder().encode(character), (byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('');
 }

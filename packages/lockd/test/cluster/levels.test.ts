@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { until } from '@lockd/testkit';
@@ -62,19 +62,16 @@ describe('the cluster level', () => {
 
 describe('the recorded time of an upgrade', () => {
   test("the stored time of a node's upgrade is reset by a rollback, by a further upgrade, and by a clock that went back", async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'lockd-upgraded-'));
-    try {
-      expect(await upgradedSince(directory, 2, 5, 1000)).toBe(1000);
-      expect(await upgradedSince(directory, 2, 6, 2000)).toBe(1000);
-      // The third argument counts the node's starts. Skipping 7 simulates one start by a program of a lower level, which
-      // does not write upgraded.json.
-      expect(await upgradedSince(directory, 2, 8, 3000)).toBe(3000);
-      expect(await upgradedSince(directory, 3, 9, 4000)).toBe(4000);
-      // If the clock was set back, the elapsed time is unknown.
-      expect(await upgradedSince(directory, 3, 10, 500)).toBe(500);
-      expect(JSON.parse(readFileSync(join(directory, 'upgraded.json'), 'utf8'))).toMatchObject({ level: 3 });
-    } finally {
-      rmSync(directory, { recursive: true, force: true });
-    }
+    using temporary = mkdtempDisposableSync(join(tmpdir(), 'lockd-upgraded-'));
+    const directory = temporary.path;
+    expect(await upgradedSince(directory, 2, 5, 1000)).toBe(1000);
+    expect(await upgradedSince(directory, 2, 6, 2000)).toBe(1000);
+    // The third argument counts the node's starts. Skipping 7 simulates one start by a program of a lower level, which
+    // does not write upgraded.json.
+    expect(await upgradedSince(directory, 2, 8, 3000)).toBe(3000);
+    expect(await upgradedSince(directory, 3, 9, 4000)).toBe(4000);
+    // If the clock was set back, the elapsed time is unknown.
+    expect(await upgradedSince(directory, 3, 10, 500)).toBe(500);
+    expect(JSON.parse(readFileSync(join(directory, 'upgraded.json'), 'utf8'))).toMatchObject({ level: 3 });
   });
 });

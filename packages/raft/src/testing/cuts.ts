@@ -7,8 +7,7 @@ export class Cuts {
    */
   cut(from: string, to: string): () => boolean {
     const key = `${from}>${to}`;
-    const cuts = this.#cuts.get(key) ?? new Set();
-    this.#cuts.set(key, cuts);
+    const cuts = this.#cuts.getOrInsertComputed(key, () => new Set());
     const cut = {};
     cuts.add(cut);
     return () => cuts.delete(cut) && cuts.size === 0;

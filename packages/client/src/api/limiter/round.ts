@@ -185,7 +185,7 @@ export class Round {
   }
 
   #costOf({ count }: Quota, at: number): number {
-    return [...this.starts].reduce((sum, start) => sum + start.costOf(at, count), 0);
+    return this.starts.values().reduce((sum, start) => sum + start.costOf(at, count), 0);
   }
 
   #cancelFrom(at: number): void {

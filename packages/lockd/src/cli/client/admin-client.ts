@@ -97,7 +97,7 @@ export async function toOneCluster(endpoints: readonly string[], access: Access,
     endpoints.map(async (endpoint) => {
       const answer = await askNode(endpoint, access, ANSWER_TIMEOUT_MS, clock);
       const clusterId = answer.isReachable ? answer.status.clusterId : null;
-      if (clusterId !== null) clusters.set(clusterId, [...(clusters.get(clusterId) ?? []), endpoint]);
+      if (clusterId !== null) clusters.getOrInsert(clusterId, []).push(endpoint);
     }),
   );
   if (clusters.size > 1) throw new CommandFailure(describeClusters(clusters), EXIT.unavailable);

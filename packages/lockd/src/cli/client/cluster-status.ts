@@ -141,16 +141,15 @@ export async function clusterStatusBy(
     if (status.role === 'leader' && status.term >= (leader?.term ?? -1)) leader = status;
   }
   // The leader may be unreachable from this machine. In that case take its name from a node with the newest term.
-  const informed = [...answers.values()].find(
-    (answer) => answer.isReachable && answer.status.term === newestTerm && answer.status.leader !== null,
-  );
+  const informed = answers
+    .values()
+    .find((answer) => answer.isReachable && answer.status.term === newestTerm && answer.status.leader !== null);
   const leaderName = leader?.name ?? (informed?.isReachable === true ? informed.status.leader : null);
   for (const member of discovered) {
     const key = keyOf(member.name, member.clusterId);
     if (rows.has(key)) continue;
     const answer = member.client === null ? undefined : answers.get(normalUrl(member.client));
-    const isRunning =
-      member.name === leaderName || [...rows.values()].some(({ peers }) => peers?.includes(member.name));
+    const isRunning = member.name === leaderName || rows.values().some(({ peers }) => peers?.includes(member.name));
     const reason = `${whyUnreachable(member.client, answer)}${isRunning ? '; other members are still connected to it' : ''}`;
     rows.set(key, unreachableRow(member.name, member.client, reason, answer));
   }
@@ -243,7 +242,7 @@ function whyUnreachable(client: string | null, answer: NodeAnswer | undefined): 
 export function clustersIn(status: ClusterStatus): ReadonlyMap<string, readonly string[]> {
   const clusters = new Map<string, string[]>();
   for (const { clusterId, client } of status.nodes) {
-    if (clusterId !== null && client !== null) clusters.set(clusterId, [...(clusters.get(clusterId) ?? []), client]);
+    if (clusterId !== null && client !== null) clusters.getOrInsert(clusterId, []).push(client);
   }
   return clusters;
 }

@@ -1,5 +1,5 @@
 /** The file `starting`, by which a process announces that it is starting the server of a data directory. */
-import { lstatSync, lutimesSync, readFileSync, readlinkSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
+import { lstatSync, lutimesSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MAX_UNTOUCHED_MS } from '../../cluster/timing.ts';
 import { atExit } from '../../support/at-exit.ts';
@@ -35,12 +35,7 @@ export function startMarker(dataDir: string, clock: Pick<Clock, 'wallMs'>): Star
   let cancelAtExit: (() => void) | undefined;
   function remove(): void {
     cancelAtExit?.();
-    try {
-      // In some versions of Node.js, such as 24.9, `rmSync` silently leaves a link whose target does not exist.
-      unlinkSync(path);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    }
+    rmSync(path, { force: true });
   }
   return {
     create() {

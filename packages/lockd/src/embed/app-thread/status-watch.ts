@@ -51,8 +51,7 @@ export class StatusWatch {
     this.#client = client;
     this.#instance = instance;
     this.#parts = parts;
-    this.#risks = risksByInstance.get(instance) ?? new Map();
-    risksByInstance.set(instance, this.#risks);
+    this.#risks = risksByInstance.getOrInsertComputed(instance, () => new Map());
     for (const event of ['disconnected', 'suspect'] as const) client.on(event, () => this.#troubled());
     for (const event of ['connected', 'opened', 'recovered'] as const) client.on(event, () => this.#recovered());
   }
@@ -122,8 +121,11 @@ export class StatusWatch {
     for (const warning of warnings) {
       // A warning that never changes needs no ID.
       const subject = ids.get(warning) ?? warning;
-      const risk = this.#risks.get(subject) ?? { sinceMs: nowMs, seenMs: nowMs, isEmitted: wasWarnedOf(warning) };
-      this.#risks.set(subject, risk);
+      const risk = this.#risks.getOrInsertComputed(subject, () => ({
+        sinceMs: nowMs,
+        seenMs: nowMs,
+        isEmitted: wasWarnedOf(warning),
+      }));
       risk.seenMs = nowMs;
       if (risk.isEmitted || nowMs - risk.sinceMs < RISK_MS) continue;
       risk.isEmitted = true;

@@ -73,7 +73,7 @@ export class LocalProcesses {
 
   #update(isHurried = false): Registration {
     const { controller } = this.#dependencies;
-    const isUnanimous = this.#isHostLeaving && [...this.#guests.values()].every(Boolean);
+    const isUnanimous = this.#isHostLeaving && this.#guests.values().every(Boolean);
     controller.setLeaving(isUnanimous && this.#isComplete);
     if (isHurried) controller.hurry?.();
     const { isKept, handoverProblem } = controller;

@@ -227,7 +227,7 @@ function connectTo({ host, port }: ServiceAccount['server'], ca: Buffer): TLSSoc
   });
 }
 
-/** Some releases of Node.js treat an IPv6 address as a DNS name, and so reject a certificate that lists it. */
+/** Node.js 26.5, unlike 26.1 and 26.8, treats an IPv6 address as a DNS name, and rejects a certificate that lists it. */
 function checkIdentity(host: string, certificate: PeerCertificate): Error | undefined {
   if (isIPv6(host) && new X509Certificate(certificate.raw).checkIP(host.replace(/%.*/, '')) !== undefined)
     return undefined;

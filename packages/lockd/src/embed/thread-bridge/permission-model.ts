@@ -13,6 +13,6 @@ export function isDeniedByPermissionModel(error: unknown): boolean {
  */
 export function permissionModelError(cause: unknown): NodeStartError {
   const message =
-    'lockd cannot run a node under the permission model of Node.js, because a node needs a worker thread, a native addon and fsync. Start this process without --permission or --experimental-permission, or run the nodes with the lockd command and use connect from lockd/client';
+    'lockd cannot run a node under the permission model of Node.js, because a node needs a worker thread, a native addon and fsync. Start this process without --permission, or run the nodes with the lockd command and use connect from lockd/client';
   return new NodeStartError('configuration', message, cause);
 }

@@ -69,7 +69,7 @@ export class HttpApi {
 
   /** Number of requests without a response. */
   get underWay(): number {
-    return [...this.#bySocket.values()].reduce((sum, open) => sum + open.size, 0);
+    return this.#bySocket.values().reduce((sum, open) => sum + open.size, 0);
   }
 
   /** Handles a request whose path begins with `/v1/`. The listener bounds the time in which its body must arrive. */

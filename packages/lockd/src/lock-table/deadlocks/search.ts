@@ -158,9 +158,7 @@ class StuckWaits {
       }
       this.#blockers.set(wait, blockers);
       for (const blocker of blockers) {
-        const blocked = this.#blocked.get(blocker);
-        if (blocked === undefined) this.#blocked.set(blocker, [wait]);
-        else blocked.push(wait);
+        this.#blocked.getOrInsert(blocker, []).push(wait);
       }
     }
   }

@@ -62,9 +62,7 @@ export class PinnedHolds {
     if (held.mode !== MODE.shared) pin.unsharedWaits.add(wait);
     if (pin.waits.has(wait)) return;
     pin.waits.add(wait);
-    const pins = this.#byWait.get(wait);
-    if (pins === undefined) this.#byWait.set(wait, [pin]);
-    else pins.push(pin);
+    this.#byWait.getOrInsert(wait, []).push(pin);
   }
 
   /** Removes a waiting request that turned out not to be deadlocked. */
@@ -110,9 +108,7 @@ export class PinnedHolds {
     if (contended.length === 0 || contended.some((part) => this.#willBeStolen(part))) return undefined;
     const pin: Pin = { waits: new Set(), unsharedWaits: new Set() };
     for (const part of contended) {
-      const holders = this.#byName.get(part.record);
-      if (holders === undefined) this.#byName.set(part.record, new Map([[part, pin]]));
-      else holders.set(part, pin);
+      this.#byName.getOrInsertComputed(part.record, () => new Map()).set(part, pin);
     }
     return pin;
   }

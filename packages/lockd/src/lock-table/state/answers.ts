@@ -27,12 +27,7 @@ const endings = new Map<EndReason, Answer>();
  * and there are few reasons.
  */
 export function endedAnswer(reason: EndReason): Answer {
-  let answer = endings.get(reason);
-  if (answer === undefined) {
-    answer = { type: 'ended', reason };
-    endings.set(reason, answer);
-  }
-  return answer;
+  return endings.getOrInsertComputed(reason, () => ({ type: 'ended', reason }));
 }
 
 const INITIAL_SLOTS = 8;

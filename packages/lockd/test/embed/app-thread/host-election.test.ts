@@ -36,8 +36,7 @@ async function hostsAtMs(election = electionWith()): Promise<number> {
   return clock.nowMs();
 }
 
-test('the file that marks a process as starting the node is removed even if rmSync() ignores dangling links, as in Node.js 24.9', async () => {
-  replaceBuiltin(fs, 'rmSync', () => {});
+test('the link that marks a process as starting the node is removed, although its target does not exist', async () => {
   await electionWith(async () => 'server').findOrHost(absent());
   expect(fs.readdirSync(dataDir)).toEqual([]);
 });

@@ -62,7 +62,7 @@ describe.skipIf(!canRun)('the compile cache', () => {
       const folder = process.env.TMPDIR;
       const sizes = readdirSync(folder, { recursive: true }).map((name) => statSync(folder + '/' + name).size);
       // Only the code of the node is this large.
-      console.log(sizes.some((size) => size > 200_000), (await import('node:module')).getCompileCacheDir?.());
+      console.log(sizes.some((size) => size > 200_000), (await import('node:module')).getCompileCacheDir());
       await locks.close({ force: true });`;
     const args = ['--no-warnings', '--input-type=module', '-e', program];
     expect(execFileSync(process.execPath, args, { env: { TMPDIR, NODE_COMPILE_CACHE: '' } }).toString()).toBe(

@@ -9,9 +9,6 @@ import { build } from 'esbuild';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { PACKAGE } from '../../support/embedded.ts';
 
-const PERMISSION = process.allowedNodeEnvironmentFlags.has('--permission')
-  ? '--permission'
-  : '--experimental-permission';
 let directory: string;
 let port: number;
 
@@ -118,7 +115,7 @@ describe('environments in which embed() cannot run', () => {
     { tags: 'thorough' },
     async (grants) => {
       const advice = expect.stringContaining('cannot run a node under the permission model');
-      expect(await linesOf([PERMISSION, '--allow-fs-read=*', ...grants, writeProgram()])).toEqual([advice, advice]);
+      expect(await linesOf(['--permission', '--allow-fs-read=*', ...grants, writeProgram()])).toEqual([advice, advice]);
     },
   );
 });

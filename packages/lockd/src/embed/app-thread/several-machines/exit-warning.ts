@@ -25,7 +25,7 @@ export function warnAtExit(isVoteAbandoned: () => boolean): () => void {
 }
 
 function onExit(): void {
-  if (![...checks].some((check) => check())) return;
+  if (!checks.values().some((check) => check())) return;
   if (logWarning(CODE, MESSAGE)) return;
   // Node.js sets this undocumented member if warnings are turned off.
   if (Reflect.get(process, 'noProcessWarnings') === true || process.env['NODE_NO_WARNINGS'] === '1') return;
