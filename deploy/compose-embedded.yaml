@@ -2,7 +2,7 @@
 #
 # Three replicas of an application that calls
 # embed({ peers: process.env.LOCKD_PEERS, secret: process.env.LOCKD_SECRET, minVoters: 3 }).
-# examples/web-shop/server.js is such an application. Copy this file to compose.yaml, and put in your image.
+# examples/web-shop/server.ts is such an application. Copy this file to compose.yaml, and put in your image.
 #
 # First:      echo "LOCKD_SECRET=$(openssl rand -hex 32)" >> .env
 # Deploy:     docker compose up -d
@@ -19,7 +19,7 @@ name: shop
 x-replica: &replica
   image: shop:1.0.0
   # SIGTERM must reach Node.js. A shell or `npm start` may not pass it on.
-  command: [node, server.js]
+  command: [node, server.ts]
   restart: unless-stopped
   # The handlers of docs/guides/shutdown.md take up to 15 s, and NestJS needs 30 s.
   stop_grace_period: 30s

@@ -31,13 +31,13 @@ services:
   web:
     <<: *app
     # SIGTERM must reach Node.js. A shell or `npm start` may not pass it on.
-    command: [node, server.js]
+    command: [node, server.ts]
     # Replicas cannot publish one port, so each gets a free one. A reverse proxy in this file can use web:3000.
     ports: ["127.0.0.1::3000"]
   # Delete this service if you have no worker.
   worker:
     <<: *app
-    command: [node, worker.js]
+    command: [node, worker.ts]
 
 volumes:
   locks:

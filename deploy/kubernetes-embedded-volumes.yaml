@@ -81,7 +81,7 @@ spec:
         - name: shop
           image: shop:1.0.0
           # SIGTERM must reach Node.js. A shell or `npm start` may not pass it on.
-          command: [node, server.js]
+          command: [node, server.ts]
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }

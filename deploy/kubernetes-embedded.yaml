@@ -1,5 +1,5 @@
 # An application whose instances call embed({ peers: process.env.LOCKD_PEERS, secret: process.env.LOCKD_SECRET }).
-# examples/web-shop/server.js is such an application. Add your own Service for its HTTP port.
+# examples/web-shop/server.ts is such an application. Add your own Service for its HTTP port.
 #
 # First: kubectl create secret generic shop-lockd --from-literal=secret="$(openssl rand -hex 32)"
 #
@@ -106,7 +106,7 @@ spec:
         - name: shop
           image: shop:1.0.0
           # SIGTERM must reach Node.js. A shell or `npm start` may not pass it on.
-          command: [node, server.js]
+          command: [node, server.ts]
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }

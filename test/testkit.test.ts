@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
-import { freePorts as examplePorts } from '../examples/support/ports.js';
+import { freePorts as examplePorts } from '../examples/support/ports.ts';
 import { claimPorts, neighbouringPorts, reservePorts } from '../tools/testkit/index.ts';
 
 // The examples have their own port finder, so it is tested too. It must reserve ports in the same way as the test kit,

@@ -2,11 +2,6 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 
-/**
- * Turns off V8's optimizing compiler for WebAssembly. Optimizing the SQLite module would take longer than the example
- * runs.
- */
-const FLAGS = ['--liftoff-only'];
 /** These describe the container in which the tests run. */
 const OF_CONTAINER = ['LOCKD_NO_VOLUME', 'LOCKD_LOCAL_VOLUME', 'LOCKD_UNKNOWN_MOUNT'];
 
@@ -21,7 +16,7 @@ export function expectStory(
   provoked: readonly string[] = [],
 ): void {
   test('an example application passes its own checks and exits with code 0', () => {
-    const { status, stdout, stderr } = spawnSync(process.execPath, [...FLAGS, fileURLToPath(main), ...args()], {
+    const { status, stdout, stderr } = spawnSync(process.execPath, [fileURLToPath(main), ...args()], {
       encoding: 'utf8',
       timeout: 230_000,
     });

@@ -303,7 +303,7 @@ async function withPm2(program, body) {
   // Without this file and the variable below, PM2 contacts its vendor to check its version.
   writeFileSync(join(folder, 'touch'), '');
   cpSync(deploy('ecosystem.config.cjs'), join(folder, 'ecosystem.config.cjs'));
-  writeFileSync(join(folder, 'server.js'), `import(${JSON.stringify(pathToFileURL(program))});`);
+  writeFileSync(join(folder, 'server.ts'), `import(${JSON.stringify(pathToFileURL(program))});`);
   const port = await reservePorts(2);
   const env = {
     ...{ PM2_HOME: folder, PM2_DISABLE_VERSION_CHECK: '1', XDG_STATE_HOME: join(folder, 'machine') },
@@ -325,7 +325,7 @@ async function withPm2(program, body) {
 
 /** Starts and reloads the example shop. Every old process must exit by itself. */
 function reloadsUnderPm2() {
-  return withPm2(join(SHOP, 'server.js'), async ({ folder, httpPort, pm2 }) => {
+  return withPm2(join(SHOP, 'server.ts'), async ({ folder, httpPort, pm2 }) => {
     for (const command of ['start', 'reload']) {
       pm2(command);
       await retried(() => expectOk(httpPort, '/readyz'));

@@ -1,7 +1,7 @@
 // Follows docs/start/tutorial.md in an empty directory, with the packed archive and on free ports.
 //
 // Each fenced block applies to the terminal that the text mentioned last ("terminal 2"):
-// - `js` is saved under the name in its first line.
+// - `ts` is saved under the name in its first line.
 // - `sh` is run. It must exit with 0, unless a `text` block follows it directly: then it may keep running. After "repeat
 //   this command", it is run until it exits with 0. A block of `export` lines applies to all later commands.
 // - `text` lists lines that the terminal must print after the latest command or key, apart from what `linesOf` masks.
@@ -75,7 +75,7 @@ async function follow(page) {
       KEYS[key](latestIn(target).child);
     }
     const next = blocks[at + 1];
-    if (language === 'js') writeFileSync(join(project, /^\/\/ (\S+)/.exec(text)[1]), text);
+    if (language === 'ts') writeFileSync(join(project, /^\/\/ (\S+)/.exec(text)[1]), text);
     else if (language === 'text') await expectLines(latestIn(terminal), text);
     else if (text.startsWith('export ')) variables += text;
     else if (prose.includes('repeat this command')) await repeat(terminal, text);

@@ -1,4 +1,4 @@
-// Builds the program of docs/guides/web-service.md against the packed archive, and runs it with PostgreSQL.
+// Type-checks the program of docs/guides/web-service.md against the packed archive, and runs it with PostgreSQL.
 
 import { once } from 'node:events';
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -16,7 +16,13 @@ import { binary, write } from './installs/programs.ts';
 
 const GUIDE = readFileSync(join(root, 'docs/guides/web-service.md'), 'utf8');
 const MONITORING = readFileSync(join(root, 'docs/operate/monitoring.md'), 'utf8');
-const TELEMETRY = ['api@1.9', 'sdk-trace-node@2', 'instrumentation-http@0.223', 'instrumentation-pg@0.76'];
+const TELEMETRY = [
+  'api@1.10',
+  'sdk-trace@3',
+  'context-async-hooks@3',
+  'instrumentation-http@0.303',
+  'instrumentation-pg@0.80',
+];
 const SECRET = 's'.repeat(32);
 const WAIT_MS = 120_000;
 /** The level of pino. */
@@ -53,7 +59,7 @@ class Instance extends Subprocess {
       ...{ LOCKD_PEERS: peers, LOCKD_SECRET: SECRET, LOCKS_PORT: port },
     };
     const stdio = ['ignore', 'pipe', 'pipe', 'ipc'];
-    super(process.execPath, ['--import', './observer.cjs', `${framework}.js`], { cwd: project, env, stdio });
+    super(process.execPath, ['--import', './observer.cjs', `${framework}.ts`], { cwd: project, env, stdio });
     this.port = port;
     onTestFinished(({ task }) => {
       if (task.result?.state === 'fail')
@@ -182,13 +188,13 @@ async function checkTelemetry(instances) {
 /** Starts the Fastify service with plugins.cjs, and registers its plugins before the line that begins with `line`. */
 async function startWithPlugins(line) {
   const read = (name) => readFileSync(join(project, name), 'utf8');
-  const app = read('app.js')
-    .replace('await app.register(postgres);', '')
-    .replace('return app;', 'addWork(app, service);\n$&')
+  const app = read('app.ts')
+    .replace('await app.register(postgres)', '')
+    .replace('return app', 'addWork(app, service);\n$&')
     .replace(line, 'await registerPlugins(app);\n$&');
   write(project, '.', {
-    'app-with-plugins.js': `import { addWork, registerPlugins } from './plugins.cjs';\n${app}`,
-    'with-plugins.js': read('fastify.js').replace('./app.js', './app-with-plugins.js'),
+    'app-with-plugins.ts': `import { addWork, registerPlugins } from './plugins.cjs';\n${app}`,
+    'with-plugins.ts': read('fastify.ts').replace('./app.ts', './app-with-plugins.ts'),
   });
   const instance = new Instance('with-plugins', await reservePorts(4), 'this-machine');
   await instance.event('item-started', WAIT_MS);
@@ -214,7 +220,7 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     );
     await execute(binary(project, 'tsc'), [], project);
     server = await startServer(postgres);
-    await execute(process.execPath, ['migrate.js'], project, databaseVariables());
+    await execute(process.execPath, ['migrate.ts'], project, databaseVariables());
     const { Pool } = createRequire(join(project, 'package.json'))('pg');
     pool = new Pool({ host: server.socket, port: 5432, user: 'postgres', database: 'postgres' });
   });
@@ -225,7 +231,7 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
   });
 
   test('its unit test passes without a database or a warning', async () => {
-    const output = await execute(process.execPath, ['service.test.js'], project, { PGHOST: work });
+    const output = await execute(process.execPath, ['--test'], project, { PGHOST: work });
     expect(output).toContain('pass 1');
     expect(output).not.toContain('Warning');
   });

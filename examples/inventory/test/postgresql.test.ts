@@ -12,7 +12,7 @@ describe.skipIf(program === undefined)('the inventory example on PostgreSQL (ski
   afterAll(() => server?.stop());
 
   expectStory(
-    new URL('../main.js', import.meta.url),
+    new URL('../main.ts', import.meta.url),
     () => [`postgres:///postgres?user=postgres&host=${server?.socket}`],
     ['LOCKD_LOST'],
   );

@@ -15,7 +15,7 @@ function processesOf(folder: string): readonly number[] {
 test('the nightly-job example stops its nodes and removes its data on SIGTERM', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-interrupted-'));
   try {
-    const story = spawn(process.execPath, [fileURLToPath(new URL('../main.js', import.meta.url))], {
+    const story = spawn(process.execPath, [fileURLToPath(new URL('../main.ts', import.meta.url))], {
       env: { ...process.env, TMPDIR: folder },
       stdio: ['ignore', 'pipe', 'ignore'],
     });

@@ -14,7 +14,7 @@ test('if an order fails, the log has the cause and the response does not', async
   const [httpPort, databasePort] = [locksPort + 1, locksPort + 2];
   const folder = mkdtempSync(join(tmpdir(), 'lockd-shop-'));
   const database = createServer((_, response) => response.writeHead(409).end()).listen(databasePort, '127.0.0.1');
-  const shop = spawn(process.execPath, [fileURLToPath(new URL('../server.js', import.meta.url))], {
+  const shop = spawn(process.execPath, [fileURLToPath(new URL('../server.ts', import.meta.url))], {
     env: {
       ...process.env,
       LOCKD_PEERS: 'this-machine',

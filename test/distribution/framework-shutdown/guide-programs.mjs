@@ -18,7 +18,7 @@ function fileOf(page, name, edits = {}) {
   }
   return {
     [`guide-${name.replace('src/', '').replace('.ts', '.mts')}`]: text.replaceAll(
-      /'\.\/(\S+)\.js'/g,
+      /'\.\/(\S+)\.[jt]s'/g,
       "'./guide-$1.mjs'",
     ),
   };

@@ -1,9 +1,18 @@
 // One instance of the shop. All instances run this file, and there is no other lockd process.
 
-import { createServer } from 'node:http';
+import { createServer, type IncomingMessage } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
-import { embed, LockdError } from 'lockd';
+import { embed, type HeldLock, LockdError } from 'lockd';
 import { createShutdown, exitOnSignals } from 'lockd/shutdown';
+
+interface Stock {
+  readonly left: number;
+  readonly sold: number;
+  /** The ticket that this order already has. */
+  readonly ticket: number | null;
+}
+
+type Reply = [status: number, text: string];
 
 const { LOCKD_PEERS, LOCKD_SECRET, LOCKD_FAILURE_DOMAIN, LOCKS_PORT, HOST, PORT = 3000, DATABASE_URL } = process.env;
 // 3 is for persistent disks, which the pods of a Kubernetes Deployment do not have.
@@ -20,7 +29,7 @@ const locks = await embed({
 });
 
 /** Resolves to the ticket's number, or to null if the tickets are sold out. An order can be repeated. */
-function sell(order) {
+function sell(order: string): Promise<number | null> {
   return locks.withLock('tickets', async (lock) => {
     const { left, sold, ticket } = await database('read', { order }, lock);
     if (ticket !== null || left === 0) return ticket;
@@ -30,16 +39,16 @@ function sell(order) {
   });
 }
 
-async function database(operation, values, { token, signal }) {
+async function database(operation: 'read' | 'write', values: object, { token, signal }: HeldLock): Promise<Stock> {
   const body = JSON.stringify({ ...values, token, pid: process.pid });
   const response = await fetch(`${DATABASE_URL}/${operation}`, { method: 'POST', body, signal });
   if (!response.ok) throw new Error(`the database has rejected fencing token ${token}`);
-  return response.json();
+  return (await response.json()) as Stock;
 }
 
 let isReady = false;
 
-async function route({ method, url }) {
+async function route({ method, url = '' }: IncomingMessage): Promise<Reply> {
   if (url === '/livez') return [200, 'alive'];
   if (url === '/readyz') return isReady ? [200, 'ready'] : [503, 'starting'];
   if (method !== 'PUT' || !url.startsWith('/orders/')) return [404, 'not found'];
@@ -48,7 +57,7 @@ async function route({ method, url }) {
 }
 
 /** The message goes only to the log, because it may name hosts, addresses and other holders. */
-function failure(error) {
+function failure(error: Error): Reply {
   console.error(error.stack);
   const isUnavailable = error instanceof LockdError && error.retryable && error.code !== 'LOCKD_LOST';
   return isUnavailable ? [503, 'try again'] : [500, 'internal error'];
@@ -58,7 +67,7 @@ const server = createServer((request, response) => {
   void route(request)
     .catch(failure)
     .then(([status, text]) => response.writeHead(status).end(text));
-}).listen(PORT, HOST);
+}).listen(Number(PORT), HOST);
 
 // Accepted orders still get the lock, and the handover of this instance's vote runs meanwhile.
 exitOnSignals(createShutdown({ client: locks, servers: [server], handover: '8s' }));

@@ -1,27 +1,31 @@
 // Three machines schedule the same nightly job, and it runs once a night. If the machine that runs it dies in the
 // middle, or is paused for too long, another one runs it again.
 //
-//   node examples/nightly-job/main.js
+//   node examples/nightly-job/main.ts
 
+import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { startCluster } from '@lockd/example-support/cluster';
-import { chapter, check, play, startProcess, tell } from '@lockd/example-support/processes';
+import { type Cluster, startCluster } from '@lockd/example-support/cluster';
+import { chapter, check, play, type Started, startProcess, tell } from '@lockd/example-support/processes';
+import type { JobEvent, MachineOptions } from './machine.ts';
 
 const MACHINES = ['web-1', 'web-2', 'web-3'];
 const NIGHTS = 3;
 /** A job duration that leaves time to interrupt the job, even on a busy machine. */
 const LONG_JOB_MS = 4000;
 const folder = mkdtempSync(join(tmpdir(), 'lockd-nightly-'));
-const script = fileURLToPath(new URL('./machine.js', import.meta.url));
+const script = join(import.meta.dirname, 'machine.ts');
 
 /** Runs the machines until `onEvent` returns true. Then shuts them down, and resolves with all their events. */
-async function runMachines(options, onEvent) {
+async function runMachines(
+  options: Omit<MachineOptions, 'name'>,
+  onEvent: (event: JobEvent, child: ChildProcess) => boolean,
+): Promise<JobEvent[]> {
   let isStopping = false;
-  const machines = MACHINES.map((name) =>
-    startProcess(script, { name, ...options }, (event, child) => {
+  const machines: Started<JobEvent>[] = MACHINES.map((name) =>
+    startProcess<JobEvent>(script, { name, ...options }, (event, child) => {
       if (event.event === 'started') tell(`${event.night}: ${name} runs the job (token ${event.token})`);
       if (isStopping || !onEvent(event, child)) return;
       isStopping = true;
@@ -32,17 +36,17 @@ async function runMachines(options, onEvent) {
 }
 
 /** A job that is due in five seconds, and then every minute, so that a repeat ends before the next tick. */
-function longJob(job) {
+function longJob(job: string) {
   return { job, pattern: `${(new Date().getSeconds() + 5) % 60} * * * * *`, jobMs: LONG_JOB_MS };
 }
 
-function finishersOf(events, night) {
+function finishersOf(events: JobEvent[], night: string | undefined): string[] {
   return events.filter((event) => event.event === 'finished' && event.night === night).map(({ name }) => name);
 }
 
-async function onceANight(endpoints) {
+async function onceANight(endpoints: string[]) {
   chapter(`1. ${MACHINES.length} machines, ${NIGHTS} nights`);
-  const nights = new Set();
+  const nights = new Set<string>();
   const events = await runMachines(
     { endpoints, job: 'report', pattern: '*/4 * * * * *', jobMs: 200 },
     ({ event, night }) => event === 'finished' && nights.add(night).size === NIGHTS,
@@ -50,9 +54,9 @@ async function onceANight(endpoints) {
   for (const night of nights) check(`${night}: the job ran once`, finishersOf(events, night).length === 1);
 }
 
-async function crashInTheMiddle(endpoints) {
+async function crashInTheMiddle(endpoints: string[]) {
   chapter('2. The machine that runs it dies in the middle');
-  let killed;
+  let killed: JobEvent | undefined;
   const events = await runMachines({ endpoints, ...longJob('backup') }, (event, child) => {
     if (killed === undefined) {
       killed = event;
@@ -61,13 +65,13 @@ async function crashInTheMiddle(endpoints) {
     }
     return event.event === 'finished';
   });
-  const finishers = finishersOf(events, killed.night);
-  check('another machine ran it to the end, once', finishers.length === 1 && finishers[0] !== killed.name);
+  const finishers = finishersOf(events, killed?.night);
+  check('another machine ran it to the end, once', finishers.length === 1 && finishers[0] !== killed?.name);
 }
 
-async function standingStillInTheMiddle(endpoints) {
+async function standingStillInTheMiddle(endpoints: string[]) {
   chapter('3. The machine that runs it stands still for longer than its session lives');
-  let frozen;
+  let frozen: (JobEvent & { child: ChildProcess }) | undefined;
   const events = await runMachines({ endpoints, ...longJob('cleanup') }, (event, child) => {
     if (frozen === undefined) {
       frozen = { ...event, child };
@@ -78,11 +82,11 @@ async function standingStillInTheMiddle(endpoints) {
     if (event.event === 'interrupted') tell(`${event.name} resumes, and its signal aborts: ${event.reason}`);
     return event.event === 'interrupted';
   });
-  const finishers = finishersOf(events, frozen.night);
-  check('another machine ran it to the end, once', finishers.length === 1 && finishers[0] !== frozen.name);
+  const finishers = finishersOf(events, frozen?.night);
+  check('another machine ran it to the end, once', finishers.length === 1 && finishers[0] !== frozen?.name);
 }
 
-let cluster;
+let cluster: Cluster | undefined;
 await play(
   async () => {
     cluster = await startCluster(join(folder, 'cluster'));

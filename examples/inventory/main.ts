@@ -1,17 +1,20 @@
 // Four shops sell the last 8 tickets at the same time.
 //
-//   node examples/inventory/main.js        (after `npm run setup`)
-//   node examples/inventory/main.js postgres://user:password@host/empty-database
+//   node examples/inventory/main.ts        (after `npm run setup`)
+//   node examples/inventory/main.ts postgres://user:password@host/empty-database
 //
 // It starts its own cluster, prints what happens, and exits with 1 if the outcome is not as expected.
 
+import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { findLeader, startCluster } from '@lockd/example-support/cluster';
-import { chapter, check, play, startProcess, tell } from '@lockd/example-support/processes';
-import { openStore } from './store.js';
+import { type Cluster, findLeader, type NodeStatus, startCluster } from '@lockd/example-support/cluster';
+import { chapter, check, play, type Started, startProcess, tell } from '@lockd/example-support/processes';
+import type { ShopEvent, ShopOptions } from './order-process.ts';
+import { openStore } from './store.ts';
+
+type Event = ShopEvent & { readonly name: string };
 
 const ITEM = 'ticket';
 const STOCK = 8;
@@ -20,24 +23,28 @@ const SHOPS = ['shop-1', 'shop-2', 'shop-3', 'shop-4'];
 const folder = mkdtempSync(join(tmpdir(), 'lockd-inventory-'));
 const [place = join(folder, 'store.db')] = process.argv.slice(2);
 const store = await openStore(place);
-const script = fileURLToPath(new URL('./order-process.js', import.meta.url));
-const boxOffice = fileURLToPath(new URL('./box-office.js', import.meta.url));
+const script = join(import.meta.dirname, 'order-process.ts');
+const boxOffice = join(import.meta.dirname, 'box-office.ts');
 
 /** Starts the order processes, and lets them begin once all are ready. `onEvent` receives their events. */
-function openShops(names, options, onEvent = () => {}) {
-  const waiting = [];
+function openShops(names: string[], options: Partial<ShopOptions>, onEvent: (event: Event) => void = () => {}) {
+  const waiting: ChildProcess[] = [];
   return names.map((name) =>
-    startProcess(script, { name, place, item: ITEM, chargeMs: 40, orders: STOCK, ...options }, (event, child) => {
-      onEvent(event, child);
-      if (event.event !== 'ready') return;
-      waiting.push(child);
-      if (waiting.length === names.length) for (const shop of waiting) shop.stdin.write('open\n');
-    }),
+    startProcess<Event>(
+      script,
+      { name, place, item: ITEM, chargeMs: 40, orders: STOCK, ...options },
+      (event, child) => {
+        onEvent(event);
+        if (event.event !== 'ready') return;
+        waiting.push(child);
+        if (waiting.length === names.length) for (const shop of waiting) shop.stdin?.write('open\n');
+      },
+    ),
   );
 }
 
 /** Resolves with all events of these processes, once they have exited. */
-async function ended(shops) {
+async function ended(shops: Started<Event>[]): Promise<Event[]> {
   return (await Promise.all(shops.map((shop) => shop.ended))).flat();
 }
 
@@ -56,14 +63,13 @@ async function withoutLock() {
   check(`it oversells: ${sales.length - STOCK} tickets were sold that do not exist`, sales.length > STOCK);
 }
 
-async function withLockd(endpoints) {
+async function withLockd(endpoints: string[]) {
   chapter('2. With lockd, and the leader is killed (kill -9) in the middle');
   await store.reset(ITEM, STOCK);
   let sold = 0;
-  /** @type {Promise<{ name: string, pid: number }> | undefined} */
-  let killed;
-  const onEvent = (event) => {
-    if (event.event === 'error') tell(`${event.name}: ${event.code ?? ''} ${event.message}`);
+  let killed: Promise<NodeStatus> | undefined;
+  const onEvent = (event: Event) => {
+    if (event.event === 'error') tell(`${event.name}: ${event.message}`);
     if (event.event !== 'sold') return;
     tell(`${event.name} sold a ticket with token ${event.token}, ${event.left} left`);
     if (++sold === Math.floor(STOCK / 2)) {
@@ -81,7 +87,7 @@ async function withLockd(endpoints) {
   check('exactly the tickets that exist were sold', sales.length === STOCK && (await store.stock(ITEM)) === 0);
   check(
     'every token is larger than the one before',
-    tokens.every((token, position) => position === 0 || token > tokens[position - 1]),
+    tokens.every((token, position) => position === 0 || token > tokens[position - 1]!),
   );
   const next = await findLeader(endpoints);
   check(
@@ -90,14 +96,11 @@ async function withLockd(endpoints) {
   );
 }
 
-async function frozenHolder(endpoints) {
+async function frozenHolder(endpoints: string[]) {
   chapter('3. With lockd, and the holder is frozen (SIGSTOP) past its lease');
   await store.reset(ITEM, STOCK);
-  let frozenToken;
-  let wakeUp = () => {};
-  const frozen = new Promise((resolve) => {
-    wakeUp = resolve;
-  });
+  let frozenToken: number | undefined;
+  const frozen = Promise.withResolvers<void>();
   const [sleeper] = openShops(
     ['shop-1'],
     { mode: 'lockd', endpoints, sessionTtl: '8s', orders: 1, freezes: true },
@@ -107,7 +110,7 @@ async function frozenHolder(endpoints) {
         tell(
           `shop-1 holds the lock with token ${event.token}, has read "${event.stock} left", charges the card … and is frozen`,
         );
-        wakeUp();
+        frozen.resolve();
       }
       if (event.event === 'refused')
         tell(
@@ -116,14 +119,14 @@ async function frozenHolder(endpoints) {
       if (event.event === 'sold') tell(`shop-1 took the lock again, and sold with token ${event.token}`);
     },
   );
-  await frozen;
-  const onSold = (event) => {
+  await frozen.promise;
+  const onSold = (event: Event) => {
     if (event.event === 'sold')
       tell(`shop-2 got the lock when the lease had ended, and sold with token ${event.token}, ${event.left} left`);
   };
   const other = await ended(openShops(['shop-2'], { mode: 'lockd', endpoints, orders: 3 }, onSold));
-  sleeper.child.kill('SIGCONT');
-  const asleep = await sleeper.ended;
+  sleeper!.child.kill('SIGCONT');
+  const asleep = await sleeper!.ended;
   const sales = await tellSales();
   check('the others went on after the lease had ended', other.filter((event) => event.event === 'sold').length === 3);
   check(
@@ -139,15 +142,17 @@ async function frozenHolder(endpoints) {
 }
 
 /** Starts a web server. Resolves with a function that sends it a request. */
-async function openBoxOffice(endpoints) {
-  const { port } = await new Promise((onEvent) => startProcess(boxOffice, { place, endpoints }, onEvent));
-  return async (path, body) => {
+async function openBoxOffice(endpoints: string[]) {
+  const { port } = await new Promise<{ port: number }>((onEvent) =>
+    startProcess(boxOffice, { place, endpoints }, onEvent),
+  );
+  return async (path: string, body: object) => {
     const response = await fetch(`http://127.0.0.1:${port}${path}`, { method: 'POST', body: JSON.stringify(body) });
-    return { status: response.status, body: await response.json() };
+    return { status: response.status, body: (await response.json()) as { names: string[] } };
   };
 }
 
-async function twoRequests(endpoints) {
+async function twoRequests(endpoints: string[]) {
   chapter('4. One request holds two seats, and a later one pays');
   await store.reset(ITEM, STOCK);
   const [one, two] = await Promise.all([openBoxOffice(endpoints), openBoxOffice(endpoints)]);
@@ -158,13 +163,13 @@ async function twoRequests(endpoints) {
   const statuses = clicks.map(({ status }) => status).sort((a, b) => a - b);
   tell(`the customer clicks "Pay" twice, and the two servers respond with ${statuses.join(' and ')}`);
   const charges = await store.charges();
-  check('the bank was asked once', charges.length === 1 && charges[0].requests === 1);
+  check('the bank was asked once', charges.length === 1 && charges[0]?.requests === 1);
   check('the second click finds the hold used', statuses.join() === '200,410');
   check('a sold seat cannot be held again', (await two('/hold', { seats: [13] })).status === 409);
   check('an unsold seat can', (await two('/hold', { seats: [14] })).status === 200);
 }
 
-let cluster;
+let cluster: Cluster | undefined;
 await play(
   async () => {
     await withoutLock();

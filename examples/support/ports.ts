@@ -1,4 +1,4 @@
-// Ports for the servers that the examples and the scripts of this repository start. It needs only Node.js.
+// Ports for the servers that the examples start.
 
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
@@ -9,7 +9,7 @@ const LOWEST = 20_000;
 const HIGHEST = 32_000;
 
 /** Claims `count` consecutive free ports on loopback until this process exits, and returns the first. */
-export async function freePorts(count) {
+export async function freePorts(count: number): Promise<number> {
   for (let attempt = 0; attempt < 1000; attempt++) {
     const first = randomInt(LOWEST, HIGHEST - count);
     if (await claim(first, count)) return first;
@@ -21,7 +21,7 @@ export async function freePorts(count) {
  * Reserves all of the ports, or none, by binding UDP sockets with the same numbers, as the tests do. That does not
  * block a TCP server, but keeps other test processes from choosing a port while its server is down.
  */
-async function claim(first, count) {
+async function claim(first: number, count: number): Promise<boolean> {
   const sockets = [];
   for (let port = first; port < first + count; port++) {
     const socket = createSocket('udp4').unref();
@@ -36,7 +36,7 @@ async function claim(first, count) {
   return true;
 }
 
-function isFree(port) {
+function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once('error', () => resolve(false));

@@ -1,13 +1,29 @@
 // One application server. All servers schedule the same job, and each scheduled run must happen only once.
 //
-//   node machine.js '{"name":"web-1","endpoints":["ws://…"],"job":"report","pattern":"*/4 * * * * *","jobMs":300}'
+//   node machine.ts '{"name":"web-1","endpoints":["ws://…"],"job":"report","pattern":"*/4 * * * * *","jobMs":300}'
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '@lockd/client';
 
-const { name, endpoints, job, pattern, jobMs } = JSON.parse(process.argv[2]);
+export interface MachineOptions {
+  readonly name: string;
+  readonly endpoints: string[];
+  readonly job: string;
+  readonly pattern: string;
+  readonly jobMs: number;
+}
 
-function print(event) {
+export interface JobEvent {
+  readonly name: string;
+  readonly event: 'started' | 'interrupted' | 'finished';
+  readonly night: string;
+  readonly token?: number;
+  readonly reason?: string;
+}
+
+const { name, endpoints, job, pattern, jobMs } = JSON.parse(process.argv[2]!) as MachineOptions;
+
+function print(event: Omit<JobEvent, 'name'>): void {
   process.stdout.write(`${JSON.stringify({ name, ...event })}\n`);
 }
 

@@ -1,56 +1,61 @@
 // A shop sells its last tickets while it is deployed, scaled and crashed. This file is its orchestrator and its customers.
 //
-//   node examples/web-shop/main.js
+//   node examples/web-shop/main.ts
 
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { lockd } from '@lockd/example-support/cluster';
+import { type ClusterStatus, lockd } from '@lockd/example-support/cluster';
 import { freePorts } from '@lockd/example-support/ports';
-import { chapter, check, play, startProcess, tell } from '@lockd/example-support/processes';
-import { startDatabase } from './database.js';
+import { chapter, check, play, type Started, startProcess, tell } from '@lockd/example-support/processes';
+import { startDatabase } from './database.ts';
+
+interface Instance extends Started<unknown> {
+  readonly name: string;
+  readonly port: number;
+  readonly httpPort: number;
+}
 
 const TICKETS = 100;
 /** The total number of shop instances: three initial ones, three replacements, and two for scaling up. */
 const INSTANCES = 8;
-const script = fileURLToPath(new URL('./server.js', import.meta.url));
+const script = join(import.meta.dirname, 'server.ts');
 const folder = mkdtempSync(join(tmpdir(), 'lockd-shop-'));
 const database = await startDatabase(TICKETS);
 // Each instance needs three ports: one for lockd, that port plus 100, and one for HTTP.
 const firstPort = await freePorts(100 + INSTANCES);
-process.env.LOCKD_SECRET = randomBytes(32).toString('hex');
+process.env['LOCKD_SECRET'] = randomBytes(32).toString('hex');
 
 /** The ready instances, oldest first. The load balancer sends orders to these. */
-const serving = [];
+const serving: Instance[] = [];
 let started = 0;
 let orders = 0;
 let failedRequests = 0;
-const receipts = [];
+const receipts: number[] = [];
 
-const peersOf = (instances) => instances.map(({ port }) => `127.0.0.1:${port}`).join();
+const peersOf = (instances: { port: number }[]) => instances.map(({ port }) => `127.0.0.1:${port}`).join();
 
 /** Starts instances with new addresses and empty disks, and resolves to their states when they are ready. */
-function start(count) {
+function start(count: number): Promise<string[]> {
   const fresh = Array.from({ length: count }, () => ({ name: `shop-${++started}`, port: firstPort + started - 1 }));
   const peers = peersOf([...serving, ...fresh]);
   return Promise.all(fresh.map((instance) => startInstance(instance, peers)));
 }
 
-function startInstance({ name, port }, peers) {
+function startInstance({ name, port }: Pick<Instance, 'name' | 'port'>, peers: string): Promise<string> {
   const httpPort = port + INSTANCES;
   const env = {
     LOCKD_PEERS: peers,
-    LOCKS_PORT: port,
+    LOCKS_PORT: `${port}`,
     XDG_STATE_HOME: join(folder, name),
     HOST: '127.0.0.1',
-    PORT: httpPort,
+    PORT: `${httpPort}`,
     DATABASE_URL: database.url,
   };
   return new Promise((resolve, reject) => {
-    const onReady = ({ state }) => {
+    const onReady = ({ state }: { state: string }) => {
       serving.push({ name, port, httpPort, child, ended });
       tell(`${name} has started: ${state}`);
       resolve(state);
@@ -61,7 +66,7 @@ function startInstance({ name, port }, peers) {
 }
 
 /** Takes an instance out of the load balancer, and stops it. */
-async function stop(instance, signal) {
+async function stop(instance: Instance, signal: NodeJS.Signals) {
   serving.splice(serving.indexOf(instance), 1);
   instance.child.kill(signal);
   await instance.ended;
@@ -69,9 +74,9 @@ async function stop(instance, signal) {
 }
 
 /** Places an order. If a request fails, the customer repeats it, and may reach another instance. */
-async function buy(order) {
+async function buy(order: number) {
   for (let attempt = 0; attempt < 5; attempt++) {
-    const { httpPort } = serving[(order + attempt) % serving.length];
+    const { httpPort } = serving[(order + attempt) % serving.length]!;
     const url = `http://127.0.0.1:${httpPort}/orders/${order}`;
     const response = await fetch(url, { method: 'PUT' }).catch(() => undefined);
     if (response?.status === 410) return;
@@ -81,28 +86,28 @@ async function buy(order) {
   throw new Error(`order ${order} has failed five times`);
 }
 
-const customers = (count) => Promise.all(Array.from({ length: count }, () => buy(++orders)));
+const customers = (count: number) => Promise.all(Array.from({ length: count }, () => buy(++orders)));
 
 /** Calls `event` with the instance that holds the lock, as soon as the next sale has begun. */
-function duringNextSale(event) {
+function duringNextSale(event: (holder: Instance) => Promise<unknown>) {
   return new Promise((resolve) => {
     database.onRead = (pid) => {
       database.onRead = undefined;
-      resolve(event(serving.find(({ child }) => child.pid === pid)));
+      resolve(event(serving.find(({ child }) => child.pid === pid)!));
     };
   });
 }
 
 /** Stops the oldest instances while ten customers are buying. */
-async function retire(count) {
+async function retire(count: number) {
   const stopAll = () => Promise.all(serving.slice(0, count).map((instance) => stop(instance, 'SIGTERM')));
   await Promise.all([duringNextSale(stopAll), customers(10)]);
 }
 
 /** Resolves to whether the instances get these roles within about 20 s. An election may be in progress at first. */
-async function untilRoles(expected) {
+async function untilRoles(expected: string): Promise<boolean> {
   for (let poll = 0; poll < 40; poll++) {
-    const { nodes } = await lockd('status', '--peers', peersOf(serving));
+    const { nodes } = (await lockd('status', '--peers', peersOf(serving))) as ClusterStatus;
     const roles = nodes.map(({ role }) => role).sort();
     if (roles.join() === expected) return true;
     await pause(500);
