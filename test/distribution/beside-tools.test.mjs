@@ -23,13 +23,13 @@ const TOOLS = [
   'msw-3@npm:msw@3',
   'global-agent@4',
   '@opentelemetry/api@1',
-  '@opentelemetry/auto-instrumentations-node@0.81',
-  '@sinonjs/fake-timers@15',
+  '@opentelemetry/auto-instrumentations-node@0.85',
+  '@sinonjs/fake-timers@16',
   'pg@8',
   'jest@30',
   'jest-environment-jsdom@30',
-  'vitest@4',
-  'typescript@5.9',
+  'vitest@5',
+  'typescript@7',
   '@types/node@26',
 ];
 const JEST = [

@@ -28,7 +28,7 @@ const IN_ORDER = [...tenTimes('charged'), 'lockd-closing', ...tenTimes('stored')
 const NEST_PARTS =
   'common core testing microservices websockets platform-express platform-fastify platform-ws platform-socket.io';
 const COMPILER_FLAGS =
-  '--strict --skipLibCheck --module nodenext --target es2023 --isolatedModules --experimentalDecorators --emitDecoratorMetadata';
+  '--strict --skipLibCheck --module nodenext --target es2025 --types node --isolatedModules --experimentalDecorators --emitDecoratorMetadata';
 
 class Application extends Subprocess {
   constructor({ folder, framework, nodeFlags }, args, settings) {
@@ -108,7 +108,8 @@ function useProject(framework, requiresEsm, libraries) {
   beforeAll(async () => {
     project.folder = write(mkdtempSync(join(tmpdir(), 'lockd-shutdown-')), '.', { 'package.json': '{}' });
     cpSync(join(import.meta.dirname, 'framework-shutdown'), project.folder, { recursive: true });
-    const packages = [installable, 'typescript@5', '@types/node@26', ...libraries];
+    // The CLI of NestJS needs the compiler's API, which TypeScript 7 lacks.
+    const packages = [installable, `typescript@${framework === 'nestjs' ? 6 : 7}`, '@types/node@26', ...libraries];
     await execute('npm', ['install', '--no-audit', '--ignore-scripts', ...packages], project.folder);
     // The tests `web-service` and `frameworks` check the types of these programs.
     await project.compile(GUIDE_PROGRAMS[framework](), '--noCheck');
@@ -316,6 +317,7 @@ describe.each(firstUnlessFull([12, 11, 10]))('NestJS %i', (major) => {
   // These two packages work only at the same minor version, which their peer ranges do not say.
   const graphql = major === 12 ? '14.2' : major + 2;
   const apollo = [
+    // Their integrations with Express and Fastify do not accept Apollo Server 6, the first with GraphQL 17.
     ...['graphql@16', `@nestjs/graphql@${graphql}`, `@nestjs/apollo@${graphql}`],
     ...(major === 10
       ? ['@apollo/server@4', '@as-integrations/fastify@2']

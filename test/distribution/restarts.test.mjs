@@ -80,7 +80,7 @@ describe('with the handler of the guide', () => {
   beforeAll(async () => {
     project = write(folder, 'servers', { 'package.json': '{}' });
     cpSync(FIXTURES, project, { recursive: true });
-    await install(project, 'express@5', 'hono@4', '@hono/node-server@2');
+    await install(project, 'express@5', 'hono@5', '@hono/node-server@2');
   });
 
   /** Writes the files, and returns the name of the first. */

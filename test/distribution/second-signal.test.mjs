@@ -37,7 +37,7 @@ let project;
 beforeAll(async () => {
   project = mkdtempSync(join(tmpdir(), 'lockd-signals-'));
   writeFileSync(join(project, 'package.json'), '{ "private": true }');
-  await execute('npm', ['install', '--no-audit', '--ignore-scripts', installable, 'execa@9', 'nodemon@3'], project);
+  await execute('npm', ['install', '--no-audit', '--ignore-scripts', installable, 'execa@10', 'nodemon@3'], project);
 });
 afterAll(() => rmSync(project, { recursive: true, force: true }));
 

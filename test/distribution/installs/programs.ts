@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { execute } from '../../../scripts/lib/run.ts';
 
 /** Development tools that users' projects typically have, and that lockd must work with. */
-export const TOOLS = ['typescript@5.9', '@types/node@26', 'jest@30', 'vitest@5', 'vite@8', 'esbuild@0.28'];
+export const TOOLS = ['typescript@7', '@types/node@26', 'jest@30', 'vitest@5', 'vite@8', 'esbuild@0.28'];
 
 const BODY = `
   const endpoints = process.env.ENDPOINTS.split(',');
