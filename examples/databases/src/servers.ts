@@ -1,6 +1,15 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chownSync, existsSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 
@@ -132,8 +141,8 @@ export async function startPgBouncer(path: string, socket: string): Promise<Data
     'auth_file = users',
     'admin_users = postgres',
   ];
-  writeFileSync(join(folder, 'settings.ini'), `${settings.join('\n')}\n`);
-  writeFileSync(join(folder, 'users'), '"postgres" ""\n"app" ""\n');
+  writeSettings(options, 'settings.ini', `${settings.join('\n')}\n`);
+  writeSettings(options, 'users', '"postgres" ""\n"app" ""\n');
   return { socket: folder, stop: await serve(path, ['settings.ini'], options, 'SIGKILL') };
 }
 
@@ -169,8 +178,8 @@ export async function startPgpool(
     ...settings,
   };
   const lines = Object.entries(all).map(([name, value]) => `${name} = '${value}'\n`);
-  writeFileSync(join(folder, 'pgpool.conf'), lines.join(''));
-  writeFileSync(join(folder, 'pcp.conf'), '');
+  writeSettings(options, 'pgpool.conf', lines.join(''));
+  writeSettings(options, 'pcp.conf', '');
   // After SIGKILL, its child processes would stay.
   return { socket: folder, stop: await serve(path, ['-n', '-f', 'pgpool.conf', '-F', 'pcp.conf'], options, 'SIGINT') };
 }
@@ -186,6 +195,12 @@ function inNewFolder(): ServerOptions {
   const nobody = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
   if (nobody.uid !== undefined) chownSync(folder, nobody.uid, nobody.gid);
   return { ...nobody, cwd: folder, env: { ...process.env, LC_ALL: 'C' } };
+}
+
+/** The server can run as another user, and has to read the file whatever the umask is. */
+function writeSettings({ cwd }: ServerOptions, name: string, text: string): void {
+  writeFileSync(join(cwd, name), text);
+  chmodSync(join(cwd, name), 0o644);
 }
 
 function prepare(options: ServerOptions, program: string, args: readonly string[]): void {
