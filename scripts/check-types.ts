@@ -23,6 +23,7 @@ const INTENDED = new Map([
   [/\.(?:strict|trackHolding): was removed$/, '`strict` and `trackHolding`'],
   [/^(?:EmbedOptions|TestCluster\.embed\(options\))\.onDisconnect: was removed$/, '`embed` refuses `onDisconnect`'],
   [/^Welcome\.(?:leaseGrace|findsScheduleRecords): was removed$/, '`leaseGrace` and `findsScheduleRecords`'],
+  [/^Disk\.renameFile: is now required$/, '`renameFile`'],
 ]);
 
 const NODE_TYPES = { types: ['node'], typeRoots: [join(root, 'tools/node_modules/@types')] };
