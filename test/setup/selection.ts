@@ -75,7 +75,7 @@ export const full = [
   'jepsen-style-tests/test/acceptance/ending-sessions.slow.test.ts',
   'jepsen-style-tests/test/real-run.slow.test.ts',
   'jepsen-style-tests/test/sim/skipped-parts.slow.test.ts',
-  'packages/client/test/api/many-jobs.slow.test.ts',
+  'packages/client/test/jobs/many-jobs.slow.test.ts',
   'packages/lockd/test/cli/commands/fail-tick.slow.test.ts',
   'packages/lockd/test/cli/incidents.slow.test.ts',
   'packages/lockd/test/dashboard/command.slow.test.ts',

@@ -4,7 +4,7 @@ import { Deferred } from '../errors/deferred.ts';
 import { closedError, LockdError } from '../errors/errors.ts';
 import type { NameInfo, WatchResult, WatchScope } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
-import type { CriticalSections } from './critical-sections.ts';
+import type { CriticalSections } from './sections/critical-sections.ts';
 
 /** Options of `watch` and `observe`. */
 export interface WatchOptions {

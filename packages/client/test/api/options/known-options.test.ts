@@ -32,7 +32,7 @@ describe('an unknown option', () => {
     ['connect', 'timeout', 'connectTimeout'],
     ['connect', 'url', 'endpoints'],
     ['connect', 'endpoint', 'endpoints'],
-    ['semaphore', 'permits', 'limit'],
+    ['list', 'max', 'limit'],
     ['once', 'ttl', 'lease'],
   ] as const)(
     'the SDK method %s() reports the unknown option `%s` with an error that suggests the option `%s`',

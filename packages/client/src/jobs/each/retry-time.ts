@@ -1,0 +1,70 @@
+import type { ClientParts } from '../../api/acquiring.ts';
+import type { Hold } from '../../locks/hold.ts';
+import type { TickTimes } from '../../time/tick-times.ts';
+
+type Parts = Pick<ClientParts, 'core' | 'shutdown'> & {
+  readonly times: TickTimes;
+  readonly maxHoldMs: number | undefined;
+};
+
+/**
+ * The time that one run may spend on retries. They end before its `maxHold`, whose error would hide the real ones, and
+ * before the next tick, which would be skipped. The time that they take from a list is given back to it.
+ */
+export class RetryTime {
+  readonly #parts: Parts;
+  readonly #hold: Hold;
+  /** On the monotonic clock. */
+  readonly #untilMs: number;
+  #creditMs = 0;
+
+  /** Call this as the run starts. `hold` is that of its tick. */
+  constructor(parts: Parts, hold: Hold) {
+    this.#parts = parts;
+    this.#hold = hold;
+    this.#untilMs = this.#nowMs + (parts.maxHoldMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  get #nowMs(): number {
+    return this.#parts.core.timers.now().monotonicMs;
+  }
+
+  /** Whether an attempt may follow a pause of this length. */
+  hasRoomFor(pauseMs: number): boolean {
+    const { monotonicMs, wallMs } = this.#parts.core.timers.now();
+    return monotonicMs + pauseMs < this.#untilMs && wallMs + pauseMs < this.#parts.times.next(wallMs);
+  }
+
+  /** Resolves with true after `ms`, or with false once `close()` begins, or the tick's signal or `cancel` aborts. */
+  pause(ms: number, cancel?: AbortSignal): Promise<boolean> {
+    const { core, shutdown } = this.#parts;
+    const signals = [this.#hold.signal, ...(cancel ? [cancel] : [])];
+    if (shutdown.hasBegun || signals.some(({ aborted }) => aborted)) return Promise.resolve(false);
+    return new Promise((resolve) => {
+      const end = (isOver: boolean): void => {
+        cancelTimer();
+        shutdown.beforeDrain.delete(endEarly);
+        for (const signal of signals) signal.removeEventListener('abort', endEarly);
+        resolve(isOver);
+      };
+      const endEarly = (): void => end(false);
+      const cancelTimer = core.timers.lastingAlarmIn(ms, () => end(true), true);
+      shutdown.beforeDrain.add(endEarly);
+      for (const signal of signals) signal.addEventListener('abort', endEarly);
+    });
+  }
+
+  /** Runs `work`, which delays first attempts, and postpones the run's `maxHold` by its time. */
+  async credit(work: () => Promise<void>): Promise<void> {
+    const fromMs = this.#nowMs;
+    await work();
+    this.#creditMs += this.#nowMs - fromMs;
+  }
+
+  /** Called when `maxHold` is over. Returns how much longer the run may take. */
+  takeCredit(): number {
+    const ms = this.#creditMs;
+    this.#creditMs = 0;
+    return ms;
+  }
+}
