@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { type Disk, type ReplayedLog, replayDisk, replayLog, replayStoppedNode, StorageError } from '@lockd/raft/node';
-import { isListeningInDirectory } from '../hosting/directory-socket.ts';
+import { isListeningInDirectory } from '../this-machine/directory-socket.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { LockTable } from '../lock-table/lock-table.ts';
 import { SILENT_SINK } from '../lock-table/state/state.ts';

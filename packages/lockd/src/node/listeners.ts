@@ -8,7 +8,7 @@ import type { NodeConfiguration } from '../config/settings.ts';
 import { ClientPolicy, NO_SECRET, type PolicySettings } from '../gateway/authentication.ts';
 import { type HttpViews, handleHttp } from '../gateway/http/pages.ts';
 import { ListenError, Listener, type ListenerOptions } from '../gateway/listener.ts';
-import { answerChallenge, type HostedDirectory } from '../hosting/host-proof.ts';
+import { answerChallenge, type HostedDirectory } from '../this-machine/host-proof.ts';
 import { PEER_LIMITS } from '../peers/limits.ts';
 import { PeerLog } from '../peers/peer-log.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';

@@ -4,7 +4,7 @@ import { LogStore } from '@lockd/raft/node';
 import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess, World } from '@lockd/raft/testing';
 import type { CrashProbe } from '../../src/crashes/crash-prober.ts';
 import type { HistoryStore } from '../../src/diagnostics/history-lines.ts';
-import type { Machine } from '../../src/leases/serving-record.ts';
+import type { Machine } from '../../src/this-machine/serving-record.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { NodeService } from '../../src/node/node-service.ts';

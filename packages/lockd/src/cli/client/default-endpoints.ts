@@ -2,7 +2,7 @@
 import { readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { defaultDataDir, hasIdentity } from '../../embed/app-thread/directory.ts';
-import { directoryOfPort } from '../../embed/app-thread/one-machine/port-record.ts';
+import { directoryOfPort } from '../../embed/app-thread/this-machine/port-record.ts';
 import { THIS_MACHINE, THIS_MACHINE_PORT } from '../../embed/discovery/peers.ts';
 import { accountHome, lockdDirectoryIn } from '../../storage/places.ts';
 import { isListening } from '../../support/listening.ts';

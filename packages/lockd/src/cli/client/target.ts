@@ -3,7 +3,7 @@ import { addressesOf, takesSecretVariable } from '@lockd/client/node';
 import { expandEndpoints, readEndpoints, withoutSecrets } from '@lockd/client/portable';
 import { formatHostPort } from '../../config/addresses.ts';
 import { defaultDataDir, type LocalIdentity, readIdentity } from '../../embed/app-thread/directory.ts';
-import { directoryOfPort } from '../../embed/app-thread/one-machine/port-record.ts';
+import { directoryOfPort } from '../../embed/app-thread/this-machine/port-record.ts';
 import { commandDiscoveryOf, realResolver } from '../../embed/discovery/locate.ts';
 import { type Peers, parsePeers, THIS_MACHINE } from '../../embed/discovery/peers.ts';
 import { realClock } from '../../support/clock.ts';
@@ -70,7 +70,7 @@ export function localIdentityOf(settings: Settings): (LocalIdentity & { readonly
 /** With `--peers this-machine`, names the host of an unavailable node, whose URL is the same in every container. */
 export async function noteLastHost(settings: Settings): Promise<void> {
   const dataDir = localDirectoryOf(settings);
-  const name = dataDir && (await import('../../storage/local-machine.ts')).lastHostName(dataDir);
+  const name = dataDir && (await import('../../this-machine/local-machine.ts')).lastHostName(dataDir);
   if (name)
     printError(
       `lockd: the node of ${dataDir} last ran on ${name}. If the application there is frozen or unreachable, resume or restart it`,

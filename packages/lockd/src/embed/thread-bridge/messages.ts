@@ -5,7 +5,7 @@
 import type { WarningCode } from '@lockd/client/portable';
 import type { NodeStatus } from '@lockd/client/protocol';
 import type { NodeConfiguration } from '../../config/settings.ts';
-import type { Silence } from '../../hosting/heartbeat.ts';
+import type { Silence } from '../../this-machine/heartbeat.ts';
 import type { NodeMode } from '../../node/lock-node.ts';
 import type { StartErrorCode } from '../../storage/node-error.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';

@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import { expect, test, vi } from 'vitest';
 import { containerMountOf } from '../../../src/embed/app-thread/container.ts';
 import { unwritableRemedy } from '../../../src/embed/app-thread/directory.ts';
-import { replicaWarnings } from '../../../src/embed/app-thread/one-machine/local-checks.ts';
+import { replicaWarnings } from '../../../src/embed/app-thread/this-machine/local-checks.ts';
 import { including, replaceBuiltin, stubContainer } from '../helpers.ts';
 
 const NAMED = '/var/lib/docker/volumes/shop_state/_data';

@@ -18,7 +18,7 @@ import { lockDirectory } from '@lockd/raft/node';
 import { LockdProcess, neighbouringPorts } from '@lockd/testkit';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ensureIdentity } from '../../../src/embed/app-thread/directory.ts';
-import { directoryOfPort } from '../../../src/embed/app-thread/one-machine/port-record.ts';
+import { directoryOfPort } from '../../../src/embed/app-thread/this-machine/port-record.ts';
 import { parseOptions } from '../../../src/embed/app-thread/options.ts';
 import { adoptDirectory } from '../../../src/embed/app-thread/several-machines/adoption.ts';
 import { embed as embedFromSource } from '../../../src/embed/embed.ts';

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { refuseBesideProduction, registerCheckout } from '../../../../src/embed/app-thread/one-machine/checkouts.ts';
+import { refuseBesideProduction, registerCheckout } from '../../../../src/embed/app-thread/this-machine/checkouts.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { including, processWarnings, temporaryDirectory } from '../../helpers.ts';
 

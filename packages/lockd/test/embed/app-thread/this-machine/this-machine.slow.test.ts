@@ -17,7 +17,7 @@ import { fileURLToPath } from 'node:url';
 import { LockdProcess, lockd, neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
-import { refusePlatform, replicaWarnings } from '../../../../src/embed/app-thread/one-machine/local-checks.ts';
+import { refusePlatform, replicaWarnings } from '../../../../src/embed/app-thread/this-machine/local-checks.ts';
 import { parseOptions } from '../../../../src/embed/app-thread/options.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../../../src/index.ts';
 import { diskSnapshotOf } from '../../../support/disk-snapshot.ts';

@@ -3,8 +3,8 @@ import { ManualClock } from '@lockd/raft/testing';
 import { until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { isDirectoryLocked } from '../../src/embed/app-thread/host-election.ts';
-import { socketPath } from '../../src/hosting/directory-socket.ts';
-import { awaitVacancy, claimHosting, releaseClaim } from '../../src/hosting/host-claim.ts';
+import { socketPath } from '../../src/this-machine/directory-socket.ts';
+import { awaitVacancy, claimHosting, releaseClaim } from '../../src/this-machine/host-claim.ts';
 import { temporaryDirectory } from '../embed/helpers.ts';
 
 async function host(dataDir = temporaryDirectory()) {

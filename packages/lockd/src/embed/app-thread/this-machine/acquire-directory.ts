@@ -29,12 +29,12 @@
  * The new host creates `socket` and writes `host` last. `flock` would make `host`, the claim set and the scan
  * unnecessary, but it needs another native addon, and the last release shares the directory.
  */
-import { isListeningInDirectory, socketProblem } from '../../../hosting/directory-socket.ts';
-import { awaitSilence, heartbeatFile } from '../../../hosting/heartbeat.ts';
-import { awaitVacancy } from '../../../hosting/host-claim.ts';
-import { dialProvenHost, type HostedDirectory, UnprovenHostError } from '../../../hosting/host-proof.ts';
+import { isListeningInDirectory, socketProblem } from '../../../this-machine/directory-socket.ts';
+import { awaitSilence, heartbeatFile } from '../../../this-machine/heartbeat.ts';
+import { awaitVacancy } from '../../../this-machine/host-claim.ts';
+import { dialProvenHost, type HostedDirectory, UnprovenHostError } from '../../../this-machine/host-proof.ts';
 import { spaceRemedy } from '../../../node/remedies.ts';
-import { lastHostName } from '../../../storage/local-machine.ts';
+import { lastHostName } from '../../../this-machine/local-machine.ts';
 import { NodeStartError } from '../../../storage/node-error.ts';
 import { type Clock, keptAlive } from '../../../support/clock.ts';
 import { THIS_MACHINE } from '../../discovery/peers.ts';

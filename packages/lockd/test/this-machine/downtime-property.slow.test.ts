@@ -9,7 +9,7 @@ import { sampleSize } from '@lockd/testkit';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
-import { type Host, SimulatedMachine } from './simulated-machine.ts';
+import { type Host, SimulatedMachine } from '../leases/simulated-machine.ts';
 
 const numRuns = Number(process.env['FC_RUNS'] ?? sampleSize(20));
 const SCRIPTS = 30;

@@ -2,7 +2,7 @@ import { renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
-import { UptimeFile } from '../../src/storage/uptime.ts';
+import { UptimeFile } from '../../src/this-machine/uptime.ts';
 import { temporaryDirectory } from '../embed/helpers.ts';
 
 /** A file like /proc/uptime. If `isEmulated`, a descriptor keeps the content that the file had when it was opened. */

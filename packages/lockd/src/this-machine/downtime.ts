@@ -9,8 +9,8 @@ import { STEP_MS } from '../lock-table/state/steps.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { type Proposer, proposeEncoded } from '../support/proposer.ts';
-import type { LeaseManager } from './lease-manager.ts';
-import type { Deadline, Proposal } from './lease-types.ts';
+import type { LeaseManager } from '../leases/lease-manager.ts';
+import type { Deadline, Proposal } from '../leases/lease-types.ts';
 import {
   decodeRecord,
   encodeRecord,

@@ -12,8 +12,8 @@ import {
   isListeningInDirectory,
   listenInDirectory,
   socketProblem,
-} from '../../src/hosting/directory-socket.ts';
-import { answerChallenge } from '../../src/hosting/host-proof.ts';
+} from '../../src/this-machine/directory-socket.ts';
+import { answerChallenge } from '../../src/this-machine/host-proof.ts';
 import { temporaryDirectory } from '../embed/helpers.ts';
 
 async function host(dataDir: string, options: Partial<ListenerOptions> = {}) {

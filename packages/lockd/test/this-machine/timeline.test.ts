@@ -7,8 +7,8 @@ import {
   momentAfter,
   type ServingRecord,
   uncertaintyMs,
-} from '../../src/leases/serving-record.ts';
-import { LogTime, Timeline } from '../../src/leases/timeline.ts';
+} from '../../src/this-machine/serving-record.ts';
+import { LogTime, Timeline } from '../../src/this-machine/timeline.ts';
 import { KEYED_HANDLE } from '../../src/lock-table/state/keyed-lock.ts';
 
 const AT: Moment = { bootId: 'a', wallMs: 1e9, uptimeMs: 1e6, resolutionMs: 10, timeMs: 500_000, carryMs: 0 };

@@ -1,4 +1,4 @@
-import type { HeartbeatFile } from '../../src/hosting/heartbeat.ts';
+import type { HeartbeatFile } from '../../src/this-machine/heartbeat.ts';
 
 export class MemoryHeartbeat implements HeartbeatFile {
   text: string | undefined;

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { ManualClock } from '@lockd/raft/testing';
 import { expect, test, vi } from 'vitest';
 import { isDirectoryLocked } from '../../src/embed/app-thread/host-election.ts';
-import { awaitSilence, heartbeatFile, startHeartbeat } from '../../src/hosting/heartbeat.ts';
+import { awaitSilence, heartbeatFile, startHeartbeat } from '../../src/this-machine/heartbeat.ts';
 import { temporaryDirectory } from '../embed/helpers.ts';
 import { MemoryHeartbeat } from './memory-heartbeat.ts';
 

@@ -6,11 +6,11 @@ import {
   type Moment,
   momentAfter,
   type ServingRecord,
-} from '../../src/leases/serving-record.ts';
+} from '../../src/this-machine/serving-record.ts';
 import { decodeCommand } from '../../src/lock-table/commands/command.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import type { NodeService } from '../../src/node/node-service.ts';
-import { type Host, SimulatedMachine } from './simulated-machine.ts';
+import { type Host, SimulatedMachine } from '../leases/simulated-machine.ts';
 
 const HOUR_MS = 3_600_000;
 

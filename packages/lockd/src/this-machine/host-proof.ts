@@ -8,7 +8,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { hostname } from 'node:os';
 import { directSocket } from '@lockd/client/node';
-import { bootId } from '../storage/local-machine.ts';
+import { bootId } from './local-machine.ts';
 
 const PATH = '/host-proof?';
 const HEADER = 'lockd-proof';

@@ -5,7 +5,7 @@ import os from 'node:os';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { Listener, type ListenerOptions } from '../../src/gateway/listener.ts';
-import { answerChallenge, dialProvenHost, UnprovenHostError } from '../../src/hosting/host-proof.ts';
+import { answerChallenge, dialProvenHost, UnprovenHostError } from '../../src/this-machine/host-proof.ts';
 import { replaceBuiltin, temporaryDirectory } from '../embed/helpers.ts';
 
 async function host(options: Partial<ListenerOptions> = {}, afterProof = (): void => {}) {
