@@ -22,10 +22,9 @@ function packagesLoadedBy(path: string, seen: Set<string> = new Set()): Set<stri
 const ofRaft = (path: string): string[] =>
   [...packagesLoadedBy(path)].filter((name) => name === '@lockd/raft' || name === '@lockd/raft/node');
 
-test('the CLI’s entry point loads only commander and four small client modules before it runs a command', () => {
+test('the CLI’s entry point loads only commander and three small client modules before it runs a command', () => {
   const packages = [...packagesLoadedBy(`${CLI}/main.ts`)].filter((name) => !name.startsWith('node:'));
   expect(packages.toSorted()).toEqual([
-    '@lockd/client/internal',
     '@lockd/client/node',
     '@lockd/client/portable',
     '@lockd/client/protocol',

@@ -74,7 +74,7 @@ const nameOf = (path: string): string => (path === '.' ? 'index' : path.slice(2)
 
 /** Only this repository imports these entry points. */
 const UNPUBLISHED: Record<string, string[]> = {
-  'packages/client': ['./for-embed', './internal', './node', './portable', './schedule-format'],
+  'packages/client': ['./for-embed', './node', './portable', './schedule-format'],
   'packages/lockd': ['./service'],
   'packages/raft': ['./system'],
 };

@@ -1,4 +1,4 @@
-/** `@lockd/client/portable`: unpublished like `internal.ts`, but without I/O, so the dashboard can load it too. */
+/** `@lockd/client/portable`: unpublished like `node/index.ts`, but without I/O, so the dashboard can load it too. */
 
 export {
   clientUrlProblem,

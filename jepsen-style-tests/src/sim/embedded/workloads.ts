@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { type LockClient, LockdError } from '@lockd/client';
-import { onWarning } from '@lockd/client/internal';
+import { onWarning } from '@lockd/client/node';
 import type { SimulatedProcess } from '@lockd/raft/testing';
 import { Random } from '../../random.ts';
 import { KINDS_OF_WORK, type WorkProgress } from '../../soak/application.ts';

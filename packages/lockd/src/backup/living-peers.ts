@@ -1,4 +1,4 @@
-import { tlsFailureOf } from '@lockd/client/internal';
+import { tlsFailureOf } from '@lockd/client/node';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { PEER_PROTOCOL_VERSION, type PeerHello } from '../peers/handshake.ts';
 import { type InquiryResult, inquire } from '../peers/inquiry.ts';

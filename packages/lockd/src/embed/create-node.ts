@@ -1,4 +1,4 @@
-import { adaptLogger, isTypo, meantName } from '@lockd/client/internal';
+import { adaptLogger, isTypo, meantName } from '@lockd/client/node';
 import { warnOnce } from '@lockd/client/portable';
 import { newPathProblem } from '../config/new-path.ts';
 import type { NodeConfiguration } from '../config/settings.ts';

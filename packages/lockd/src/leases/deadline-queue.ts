@@ -1,4 +1,4 @@
-import { DeadlineHeap, type HeapEntry } from '@lockd/client/internal';
+import { DeadlineHeap, type HeapEntry } from '@lockd/client/node';
 
 /** `cleanUp` does nothing until more than this many deadlines in the heap have been cancelled. */
 const ENDED_KEPT = 1000;

@@ -1,7 +1,6 @@
 /** Opens the two ports of a node or of an embedded instance, and checks who connects to them. */
 import { networkInterfaces } from 'node:os';
-import { tlsFailureOf } from '@lockd/client/internal';
-import type { SecretTls } from '@lockd/client/node';
+import { type SecretTls, tlsFailureOf } from '@lockd/client/node';
 import { codecFor, LIMITS } from '@lockd/client/protocol';
 import { formatHostPort, type HostPort, isLoopback } from '../config/addresses.ts';
 import type { NodeConfiguration } from '../config/settings.ts';

@@ -1,4 +1,4 @@
-import { adaptLogger } from '@lockd/client/internal';
+import { adaptLogger } from '@lockd/client/node';
 import type { LockHistory } from '@lockd/client/protocol';
 import { codecFor, type NodeStatus } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';

@@ -1,7 +1,6 @@
 import { lookup } from 'node:dns';
 import type { LookupFunction } from 'node:net';
-import { tlsFailureOf } from '@lockd/client/internal';
-import { directSocket, directWebSocket, type SecretTls, withVerification } from '@lockd/client/node';
+import { directSocket, directWebSocket, type SecretTls, tlsFailureOf, withVerification } from '@lockd/client/node';
 import { oneAtATime, tlsProblem } from '@lockd/client/portable';
 import { WebSocket } from 'ws';
 import { hostPortProblem, splitHostPort } from '../config/addresses.ts';

@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs';
-import { readTextFile } from '@lockd/client/internal';
+import { readTextFile } from '@lockd/client/node';
 import { fileFailure } from '@lockd/client/portable';
 import type { AccessFileStatus } from '@lockd/client/protocol';
 import { bareToken, ConfigurationError } from '../config/config.ts';

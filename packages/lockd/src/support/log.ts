@@ -1,8 +1,8 @@
-import { LOG_LEVELS, type Logger, type LogLevel, loggerOf, withoutCollisions } from '@lockd/client/internal';
+import { LOG_LEVELS, type Logger, type LogLevel, loggerOf, withoutCollisions } from '@lockd/client/node';
 import { printable, printableJson } from '@lockd/client/portable';
 import { type Clock, isoTime, realClock } from './clock.ts';
 
-export type { LogFields, Logger, LogLevel } from '@lockd/client/internal';
+export type { LogFields, Logger, LogLevel } from '@lockd/client/node';
 export { LOG_LEVELS, loggerOf };
 
 export interface LogOptions {

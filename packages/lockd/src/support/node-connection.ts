@@ -1,6 +1,5 @@
 import type { Agent } from 'node:http';
-import type { PemParts } from '@lockd/client/internal';
-import { directWebSocket, withVerification } from '@lockd/client/node';
+import { directWebSocket, type PemParts, withVerification } from '@lockd/client/node';
 import { addressFailure, type HttpHeaders, tlsProblem, upgradeProblem } from '@lockd/client/portable';
 import {
   type AdminAnswer,

@@ -1,4 +1,4 @@
-import type { HeapEntry } from '@lockd/client/internal';
+import type { HeapEntry } from '@lockd/client/node';
 import { expect, test } from 'vitest';
 import { DeadlineQueue } from '../../src/leases/deadline-queue.ts';
 

@@ -2,7 +2,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { appendFileSync, copyFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from '@lockd/client';
-import { tlsInFiles } from '@lockd/client/internal';
+import { tlsInFiles } from '@lockd/client/node';
 import { freePorts, runCli, until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { knownNodesOf } from '../../src/cli/client/admin-client.ts';

@@ -1,7 +1,7 @@
 import { Console } from 'node:console';
 import { Writable } from 'node:stream';
 import { connect, type LockClient } from '@lockd/client';
-import { adaptLogger } from '@lockd/client/internal';
+import { adaptLogger } from '@lockd/client/node';
 import { neighbouringPorts, until } from '@lockd/testkit';
 import { pino } from 'pino';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';

@@ -1,6 +1,6 @@
 /** Every public call of the SDK, with what `call-rules.test.ts` expects of it. */
 import type { HeldLock, LockClient } from '@lockd/client';
-import { settledForCaller } from '@lockd/client/internal';
+import { settledForCaller } from '@lockd/client/node';
 import { redisForLocks } from 'lockd/redis';
 
 /** The target of a call. Each call has its own lock name. */

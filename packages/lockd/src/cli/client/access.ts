@@ -1,5 +1,4 @@
-import { readTextFile, tlsInFiles } from '@lockd/client/internal';
-import { readSecrets, secretTls } from '@lockd/client/node';
+import { readSecrets, readTextFile, secretTls, tlsInFiles } from '@lockd/client/node';
 import { fileFailure, passwordIn, readHeaders, tokensIn } from '@lockd/client/portable';
 import { directoryAgent } from '../../this-machine/directory-socket.ts';
 import type { Access } from '../../support/node-connection.ts';

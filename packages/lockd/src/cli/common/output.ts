@@ -1,5 +1,5 @@
 /** Output of the commands. All of it is escaped, because names, addresses and reasons are untrusted. */
-import { abridged } from '@lockd/client/internal';
+import { abridged } from '@lockd/client/node';
 import { printable, printableJson } from '@lockd/client/portable';
 
 export const MAX_COLUMN_WIDTH = 100;

@@ -1,4 +1,4 @@
-import { meantName, readTextFile } from '@lockd/client/internal';
+import { meantName, readTextFile } from '@lockd/client/node';
 import { durationHint, durationMs, fileFailure, parseSettings, settingIn, variableName } from '@lockd/client/portable';
 import type { TokenSettings } from '../../config/config.ts';
 import { type Flag, type FlagReader, SOURCES, type Source } from '../../config/flag.ts';

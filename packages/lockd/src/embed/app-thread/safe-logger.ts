@@ -1,4 +1,4 @@
-import { adaptLogger, attemptToLog } from '@lockd/client/internal';
+import { adaptLogger, attemptToLog } from '@lockd/client/node';
 import { thrownText, warnOnce } from '@lockd/client/portable';
 import { type Logger, loggerOf } from '../../support/log.ts';
 

@@ -1,5 +1,5 @@
 import type { LockClient, NodeStatus } from '@lockd/client';
-import { wasWarnedOf } from '@lockd/client/internal';
+import { wasWarnedOf } from '@lockd/client/node';
 import { warn } from '@lockd/client/portable';
 import { risksIn } from '../../explain/conditions.ts';
 import type { Clock } from '../../support/clock.ts';

@@ -1,5 +1,4 @@
-import { tlsFailureOf } from '@lockd/client/internal';
-import { directWebSocket, type SecretTls } from '@lockd/client/node';
+import { directWebSocket, type SecretTls, tlsFailureOf } from '@lockd/client/node';
 import { tlsProblem } from '@lockd/client/portable';
 import { WebSocket } from 'ws';
 import { queuedLookup } from '../../peers/dial.ts';

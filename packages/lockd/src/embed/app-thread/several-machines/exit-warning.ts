@@ -3,7 +3,7 @@
  */
 
 import { writeSync } from 'node:fs';
-import { logWarning } from '@lockd/client/internal';
+import { logWarning } from '@lockd/client/node';
 import type { WarningCode } from '@lockd/client/portable';
 import { atExit } from '../../../support/at-exit.ts';
 
