@@ -1,3 +1,3 @@
 import { expectStory } from '@lockd/example-support/story';
 
-expectStory(new URL('../main.js', import.meta.url), undefined, ['LOCKD_UNHANDLED_ERROR']);
+expectStory(new URL('../main.ts', import.meta.url), undefined, ['LOCKD_UNHANDLED_ERROR']);

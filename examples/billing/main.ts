@@ -1,39 +1,44 @@
 // Three instances of a billing backend get through a bad night. This file is their operator.
 //
-//   node examples/billing/main.js
+//   node examples/billing/main.ts
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { lockd, startCluster } from '@lockd/example-support/cluster';
-import { chapter, check, play, startProcess, tell } from '@lockd/example-support/processes';
-import { CUSTOMERS, startWorld, TENANTS } from './world.js';
+import { type Cluster, lockd, startCluster } from '@lockd/example-support/cluster';
+import { chapter, check, play, type Started, startProcess, tell } from '@lockd/example-support/processes';
+import { CUSTOMERS, startWorld, TENANTS } from './world.ts';
 
 const INSTANCES = 3;
-const script = fileURLToPath(new URL('./backend.js', import.meta.url));
+const script = join(import.meta.dirname, 'backend.ts');
 const folder = mkdtempSync(join(tmpdir(), 'lockd-billing-'));
 const world = await startWorld(INSTANCES);
 
-async function until(what, condition) {
+/** Some fields in the output of `lockd why`. */
+interface Why {
+  readonly sentences: readonly string[];
+  readonly unfinished: { readonly ticks: readonly { readonly items: readonly { readonly ids: string[] }[] }[] };
+}
+
+async function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
   for (let attempt = 0; !(await condition()); attempt++) {
     if (attempt === 200) throw new Error(`gave up waiting for ${what}`);
     await sleep(500);
   }
 }
 
-function sharesOf(instances) {
+function sharesOf(instances: readonly Started<unknown>[]): number[] {
   const owners = [...world.owners.values()];
   return instances.map(({ child }) => owners.filter(({ pid }) => pid === child.pid).length);
 }
 
-let cluster;
+let cluster: Cluster | undefined;
 await play(
   async () => {
     cluster = await startCluster(join(folder, 'cluster'));
     const endpoints = cluster.nodes.map((node) => node.client).join();
-    const command = (...args) => lockd(...args, '--endpoints', endpoints);
+    const command = (...args: string[]) => lockd(...args, '--endpoints', endpoints);
     const env = { LOCKD_ENDPOINTS: endpoints, API_URL: world.url };
     const instances = Array.from({ length: INSTANCES }, () => startProcess(script, {}, undefined, env));
 
@@ -42,15 +47,16 @@ await play(
     tell(`${world.failedRequests} requests have failed, and ${world.charged.length} customers are charged`);
 
     chapter('2. lockd why invoices');
-    let why;
-    await until('the end of the run', async () => (why = await command('why', 'invoices')).unfinished.ticks.length > 0);
+    const ask = async () => (await command('why', 'invoices')) as Why;
+    await until('the end of the run', async () => (await ask()).unfinished.ticks.length > 0);
+    const why = await ask();
     for (const sentence of why.sentences) tell(sentence);
-    const failed = why.unfinished.ticks[0].items.flatMap(({ ids }) => ids);
+    const failed = why.unfinished.ticks[0]!.items.flatMap(({ ids }) => ids);
     check('only the customer with the declined card is left', failed.join() === [...world.declined].join());
 
     chapter('3. The customer has a new card: lockd schedules rerun invoices --wait');
     world.declined.clear();
-    const { outcome } = await command('schedules', 'rerun', 'invoices', '--wait');
+    const { outcome } = (await command('schedules', 'rerun', 'invoices', '--wait')) as { outcome: string };
     check(`the rerun has ${outcome}`, outcome === 'succeeded');
     const isExact = world.charged.length === CUSTOMERS.length && CUSTOMERS.every((id) => world.charged.includes(id));
     check('each customer was charged exactly once', isExact);
@@ -59,7 +65,7 @@ await play(
     await until('equal shares', () => sharesOf(instances).every((share) => share === TENANTS.length / INSTANCES));
     tell(`the shares are ${sharesOf(instances).join(', ')}`);
     const [stopped, ...others] = instances;
-    stopped.child.kill('SIGTERM');
+    stopped!.child.kill('SIGTERM');
     await until('new owners', () => sharesOf(others).reduce((sum, share) => sum + share) === TENANTS.length);
     tell(`now they are ${sharesOf(others).join(' and ')}`);
     for (const { child } of others) child.kill('SIGTERM');
