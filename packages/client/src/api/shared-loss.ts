@@ -38,5 +38,5 @@ export function sharedLossOf(
 }
 
 function isIntact(lock: HeldLock): boolean {
-  return lock.held && !HeldLock.holdOf(lock).hasAbandonedBody;
+  return lock.held && !HeldLock.sectionOf(lock).isAbandoned;
 }

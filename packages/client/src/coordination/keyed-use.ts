@@ -43,13 +43,14 @@ export async function useKeyed<Value>(
   const acquired = acquiring.acquire('keyed.withLock', LOCK, name, request, { confirms: false }, { shownName });
   const run = async (lock: HeldLock): Promise<Value> => {
     const hold = HeldLock.holdOf(lock);
-    const renewal = new Renewal(hold, use, ownNames);
+    const section = HeldLock.sectionOf(lock);
+    const renewal = new Renewal(lock, use, ownNames);
     let value: Value;
     try {
       // A refusal of the key is no error of the application's function, so it gets the caller's stack.
-      hold.work = 'none';
+      section.work = 'none';
       await renewal.begin();
-      hold.work = 'running';
+      section.work = 'running';
       lock.assertHeld();
       value = await startWork('keyed.withLock', body, Object.assign(lock, { idempotencyKey }));
       checkResult('keyed.withLock', shownName, value);
@@ -68,6 +69,7 @@ export async function useKeyed<Value>(
 
 /** Extends the keyed lock while its user runs, and ends the user's lock when the keyed one may have ended. */
 class Renewal {
+  readonly #lock: HeldLock;
   readonly #hold: Hold;
   readonly #use: KeyedUse;
   readonly #names: readonly string[];
@@ -75,8 +77,9 @@ class Renewal {
   #cancelExpiry: (() => void) | undefined;
   #cancelRepeats: (() => void) | undefined;
 
-  constructor(hold: Hold, use: KeyedUse, names: readonly string[]) {
-    this.#hold = hold;
+  constructor(lock: HeldLock, use: KeyedUse, names: readonly string[]) {
+    this.#lock = lock;
+    this.#hold = HeldLock.holdOf(lock);
     this.#use = use;
     this.#names = names;
   }
@@ -107,7 +110,7 @@ class Renewal {
     if (this.#hasEnded) return;
     // If the keyed lock was still waiting when this lock was granted, it has the larger token.
     hold.token = Math.max(hold.token, token);
-    hold.keyed = { names: this.#names, slot };
+    HeldLock.showKeyed(this.#lock, { names: this.#names, slot });
     this.#cancelExpiry?.();
     const restMs = Math.max(0, askedMs + validMs - timers.now().monotonicMs);
     this.#cancelExpiry = timers.lastingAlarmIn(restMs, () => this.#lose(), false);

@@ -28,7 +28,7 @@ export async function runTerm<Value>(
   let failure: Extract<TermEnd<Value>, { type: 'failed' }> | undefined;
   const body: LockBody<Value> = async (term) => {
     hold = HeldLock.holdOf(term);
-    hold.isTerm = true;
+    hold.abortOnRelease();
     const startMs = core.timers.now().monotonicMs;
     sections.lead(term);
     // `close()` was called just as this client got the lock.

@@ -73,7 +73,6 @@ async function runJob<Value>(
   if (lock === 'skipped') return { ran: false, skipped: true };
   // Once the cluster has recorded the job as done, `once` resolves even if the lock is lost right afterwards.
   const value = await sections.within(lock, async () => {
-    jobs.leftovers.started(lock);
     // A getter would be lost in `{ ...lock }`.
     Object.assign(lock, { idempotencyKey: idempotencyKey ?? idempotencyKeyOf(`${core.prefix}${name}`, givenKey) });
     const tick = call === 'cronJob' ? tickTimeOf(key) : undefined;

@@ -1,13 +1,13 @@
 import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { type Disk, type ReplayedLog, replayDisk, replayLog, replayStoppedNode, StorageError } from '@lockd/raft/node';
-import { isListeningInDirectory } from '../this-machine/directory-socket.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { LockTable } from '../lock-table/lock-table.ts';
 import { SILENT_SINK } from '../lock-table/state/state.ts';
 import { directoriesNear, logDirectory } from '../storage/data-directory.ts';
 import { asOwnerOf } from '../storage/directory-owner.ts';
 import { LockStateMachine } from '../storage/lock-state-machine.ts';
+import { isListeningInDirectory } from '../this-machine/directory-socket.ts';
 import { BackupFileError, type BackupHeader, openBackup } from './backup-file.ts';
 import { budgetForRecovery } from './recovered-state.ts';
 

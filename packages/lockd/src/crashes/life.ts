@@ -22,10 +22,10 @@ import {
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { dial, shortPath, WRITABLE_BY_ALL } from '../this-machine/directory-socket.ts';
 import { ownerOf } from '../storage/directory-owner.ts';
-import { bootId } from '../this-machine/local-machine.ts';
 import { realClock } from '../support/clock.ts';
+import { dial, shortPath, WRITABLE_BY_ALL } from '../this-machine/directory-socket.ts';
+import { bootId } from '../this-machine/local-machine.ts';
 import type { CrashProbe } from './crash-prober.ts';
 
 const FOLDER = 'life';

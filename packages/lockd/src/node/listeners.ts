@@ -7,7 +7,6 @@ import type { NodeConfiguration } from '../config/settings.ts';
 import { ClientPolicy, NO_SECRET, type PolicySettings } from '../gateway/authentication.ts';
 import { type HttpViews, handleHttp } from '../gateway/http/pages.ts';
 import { ListenError, Listener, type ListenerOptions } from '../gateway/listener.ts';
-import { answerChallenge, type HostedDirectory } from '../this-machine/host-proof.ts';
 import { PEER_LIMITS } from '../peers/limits.ts';
 import { PeerLog } from '../peers/peer-log.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
@@ -15,6 +14,7 @@ import type { Pem } from '../security/certificates.ts';
 import type { Clock } from '../support/clock.ts';
 import { isListening } from '../support/listening.ts';
 import type { Logger } from '../support/log.ts';
+import { answerChallenge, type HostedDirectory } from '../this-machine/host-proof.ts';
 import type { NodeService } from './node-service.ts';
 import { connectionShares, openFilesLimit, rejectionLog } from './open-files.ts';
 

@@ -1,6 +1,8 @@
 import { withGrace } from '@lockd/client/protocol';
 import type { RaftStatus } from '@lockd/raft';
 import type { OpenDriver, TurnSchedule } from '@lockd/raft/node';
+import type { LeaseManager } from '../leases/lease-manager.ts';
+import type { Deadline, Proposal } from '../leases/lease-types.ts';
 import { encodeCommand } from '../lock-table/commands/command.ts';
 import { OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
@@ -9,8 +11,6 @@ import { STEP_MS } from '../lock-table/state/steps.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { type Proposer, proposeEncoded } from '../support/proposer.ts';
-import type { LeaseManager } from '../leases/lease-manager.ts';
-import type { Deadline, Proposal } from '../leases/lease-types.ts';
 import {
   decodeRecord,
   encodeRecord,

@@ -1,8 +1,8 @@
 import { closeSync, constants, openSync, readFileSync, statSync, unlinkSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { decodeRecord, hostNameIn, type Machine } from './serving-record.ts';
 import { logDirectory } from '../storage/data-directory.ts';
+import { decodeRecord, hostNameIn, type Machine } from './serving-record.ts';
 import type { Uptime } from './uptime.ts';
 
 const RECORD_FILE = 'serving';

@@ -1,8 +1,8 @@
+import type { DeadlineStarts, LeaseTable } from '../leases/lease-types.ts';
 import { MINUTE_MS } from '../lock-table/state/completions.ts';
 import { KEYED_HANDLE } from '../lock-table/state/keyed-lock.ts';
 import type { DeadlineKind } from '../lock-table/state/sink.ts';
 import { STEP_MS, UNCERTAIN_STEPS } from '../lock-table/state/steps.ts';
-import type { DeadlineStarts, LeaseTable } from '../leases/lease-types.ts';
 import { type Moment, type RecordedRequest, type ServingRecord, uncertaintyMs } from './serving-record.ts';
 
 /**

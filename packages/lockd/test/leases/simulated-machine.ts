@@ -4,7 +4,6 @@ import { LogStore } from '@lockd/raft/node';
 import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess, World } from '@lockd/raft/testing';
 import type { CrashProbe } from '../../src/crashes/crash-prober.ts';
 import type { HistoryStore } from '../../src/diagnostics/history-lines.ts';
-import type { Machine } from '../../src/this-machine/serving-record.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { NodeService } from '../../src/node/node-service.ts';
@@ -12,6 +11,7 @@ import { silentLogger } from '../../src/support/log.ts';
 import { Internet, type Party } from '../../src/testing/internet.ts';
 import { ClientClock, clientRandom, simulatedTransport } from '../../src/testing/sdk-parts.ts';
 import { addressesOf, clientUrlOf, startNode } from '../../src/testing/simulated-node.ts';
+import type { Machine } from '../../src/this-machine/serving-record.ts';
 
 const HOST = 'machine';
 const AT_ONCE = { minDelayUs: 0, maxDelayUs: 0, retransmitPerMille: 0, extraDelayUs: 0 };

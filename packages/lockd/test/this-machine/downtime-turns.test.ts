@@ -1,10 +1,10 @@
 /** Takes `Downtime` through single turns. The test plays Raft, the lock table and the lease manager. */
 import { describe, expect, test, vi } from 'vitest';
-import { Downtime, type DowntimeDependencies } from '../../src/this-machine/downtime.ts';
-import { decodeRecord, type ServingRecord } from '../../src/this-machine/serving-record.ts';
 import { decodeCommand } from '../../src/lock-table/commands/command.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { KEYED_HANDLE } from '../../src/lock-table/state/keyed-lock.ts';
+import { Downtime, type DowntimeDependencies } from '../../src/this-machine/downtime.ts';
+import { decodeRecord, type ServingRecord } from '../../src/this-machine/serving-record.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
 const spy = () => vi.fn<() => void>();

@@ -1,5 +1,8 @@
 import type { LockClient } from '@lockd/client';
 import { describe, expect, test, vi } from 'vitest';
+import { decodeCommand } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
+import type { NodeService } from '../../src/node/node-service.ts';
 import {
   decodeRecord,
   encodeRecord,
@@ -7,9 +10,6 @@ import {
   momentAfter,
   type ServingRecord,
 } from '../../src/this-machine/serving-record.ts';
-import { decodeCommand } from '../../src/lock-table/commands/command.ts';
-import { OP } from '../../src/lock-table/commands/definitions.ts';
-import type { NodeService } from '../../src/node/node-service.ts';
 import { type Host, SimulatedMachine } from '../leases/simulated-machine.ts';
 
 const HOUR_MS = 3_600_000;

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { LeaseTable } from '../../src/leases/lease-types.ts';
+import { KEYED_HANDLE } from '../../src/lock-table/state/keyed-lock.ts';
 import {
   isWithin,
   type Moment,
@@ -9,7 +10,6 @@ import {
   uncertaintyMs,
 } from '../../src/this-machine/serving-record.ts';
 import { LogTime, Timeline } from '../../src/this-machine/timeline.ts';
-import { KEYED_HANDLE } from '../../src/lock-table/state/keyed-lock.ts';
 
 const AT: Moment = { bootId: 'a', wallMs: 1e9, uptimeMs: 1e6, resolutionMs: 10, timeMs: 500_000, carryMs: 0 };
 const EARLIER: ServingRecord = {

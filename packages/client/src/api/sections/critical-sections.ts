@@ -1,6 +1,7 @@
 import { keepAsThrown } from '../../errors/callers.ts';
 import { Deferred } from '../../errors/deferred.ts';
 import { type LockLost, lossBehind } from '../../errors/errors.ts';
+import type { Hold } from '../../locks/hold.ts';
 import type { RequestHost } from '../../locks/request-host.ts';
 import { ChurnMap } from '../../session/churn-map.ts';
 import { HeldLock, type LockBody } from '../held-lock.ts';
@@ -20,7 +21,7 @@ export class CriticalSections {
   readonly #holding: HoldingContext;
   readonly #host: RequestHost;
   readonly #awaitsRelease: boolean;
-  readonly #running = new ChurnMap<HeldLock, HeldLock>();
+  readonly #running = new ChurnMap<Hold, HeldLock>();
   readonly #leading = new Set<HeldLock>();
   /**
    * The locks of the running callbacks that have called `close()`, and the promise that those `close()` calls wait for.
@@ -68,7 +69,11 @@ export class CriticalSections {
 
   /** Returns the locks whose running callbacks enclose the current call. Empty without async context tracking. */
   enclosing(): readonly HeldLock[] {
-    return this.#holding.enclosing().filter((lock) => this.#running.get(lock) !== undefined);
+    return this.#holding.enclosing().filter((lock) => this.isRunning(HeldLock.holdOf(lock)));
+  }
+
+  isRunning(hold: Hold): boolean {
+    return this.#running.get(hold) !== undefined;
   }
 
   /**
@@ -88,11 +93,12 @@ export class CriticalSections {
     const lock = acquired instanceof HeldLock ? acquired : await acquired;
     const rejectsAtLoss = call !== 'limiter.run';
     const hold = HeldLock.holdOf(lock);
+    const section = HeldLock.sectionOf(lock);
     let value: Value;
-    hold.work = 'running';
+    section.work = 'running';
     try {
       value = await this.#start(lock, body, true, call);
-      hold.work = 'ended';
+      section.work = 'ended';
       // After a re-entry, the outer lock still protects the result.
       if (hold.root === hold) checkResult(call, hold.spec.name, value);
       // If the lock was lost, part of the callback ran unprotected, so reject instead of returning its result.
@@ -100,8 +106,8 @@ export class CriticalSections {
       if (loss !== undefined && rejectsAtLoss) throw loss;
       if (loss === undefined && !rejectsAtLoss) this.#reportLoss(hold.overrunLoss);
     } catch (error) {
-      if (hold.work === 'running') keepAsThrown(error);
-      hold.work = 'ended';
+      if (section.work === 'running') keepAsThrown(error);
+      section.work = 'ended';
       if (call !== 'election.run') this.jobs.leftovers.stop(hold);
       if (awaitsRelease || hold.loss() !== undefined) return await this.#fail(lock, error);
       this.#endInBackground(lock);
@@ -125,16 +131,16 @@ export class CriticalSections {
    * deadlock detection.
    */
   async execute<Value>(lock: HeldLock, action: () => Value | PromiseLike<Value>): Promise<Value> {
-    const hold = HeldLock.holdOf(lock);
-    hold.work = 'running';
+    const section = HeldLock.sectionOf(lock);
+    section.work = 'running';
     try {
       return await this.#start(lock, () => action(), false);
     } catch (error) {
       keepAsThrown(error);
-      this.jobs.leftovers.stop(hold);
+      this.jobs.leftovers.stop(HeldLock.holdOf(lock));
       throw error;
     } finally {
-      hold.work = 'ended';
+      section.work = 'ended';
       await HeldLock.dispose(lock);
       this.#end(lock);
     }
@@ -165,8 +171,8 @@ export class CriticalSections {
     const loss = hold.loss();
     if (loss !== undefined) throw loss;
     this.jobs.use(hold);
-    hold.hasBody = true;
-    this.#running.set(lock, lock);
+    HeldLock.sectionOf(lock).isOpen = true;
+    this.#running.set(hold, lock);
     // SQL query builders are thenables that do their work in `then`. `Promise.resolve` makes that call run in the
     // callback's async context too.
     const start = (): Promise<Value> => Promise.resolve(call === undefined ? body(lock) : startWork(call, body, lock));
@@ -198,8 +204,8 @@ export class CriticalSections {
 
   /** Called when the lock's callback has returned, and the lock is released or being released in the background. */
   #end(lock: HeldLock): void {
-    if (!this.#running.delete(lock)) return;
-    HeldLock.holdOf(lock).hasBody = false;
+    if (!this.#running.delete(HeldLock.holdOf(lock))) return;
+    HeldLock.sectionOf(lock).isOpen = false;
     this.jobs.results.released(lock);
     if (this.#leading.size > 0) this.#leading.delete(lock);
     this.#closers?.locks.delete(lock);
@@ -212,11 +218,11 @@ export class CriticalSections {
    * as made under the lock.
    */
   abandon(lock: HeldLock, work: Promise<unknown>): void {
-    const hold = HeldLock.holdOf(lock);
+    const section = HeldLock.sectionOf(lock);
     const onEnd = (): void => {
-      hold.hasAbandonedBody = false;
+      section.isAbandoned = false;
     };
-    hold.hasAbandonedBody = true;
+    section.isAbandoned = true;
     work.then(onEnd, onEnd);
   }
 
@@ -245,7 +251,7 @@ export class CriticalSections {
   othersReturned(enclosing: readonly HeldLock[]): Promise<void> {
     this.#closers ??= { locks: new Set(), done: new Deferred<void>() };
     const { locks, done } = this.#closers;
-    for (const lock of enclosing) if (HeldLock.holdOf(lock).hasBody) locks.add(lock);
+    for (const lock of enclosing) if (HeldLock.sectionOf(lock).isOpen) locks.add(lock);
     this.#notifyClosers();
     return done.promise;
   }

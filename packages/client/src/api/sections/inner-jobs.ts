@@ -1,23 +1,16 @@
 /** Finds the jobs that began inside a database transaction, whose rollback would not undo their records. */
 import { nodeModule } from '../../time/node-module.ts';
-import type { HeldLock } from '../held-lock.ts';
+import { HeldLock } from '../held-lock.ts';
 import { type AsyncHooks, type AsyncStorage, trackedLocks } from '../holding.ts';
-
-/** The locks of the jobs of all clients, numbered in the order of their starts. */
-const jobNumbers = new WeakMap<HeldLock, number>();
-let jobCount = 0;
+import { startedJobs } from '../section.ts';
 
 /** The transactions in whose functions the current call runs. */
 let storage: AsyncStorage<readonly TransactionScope[]> | undefined;
 const running = new Set<TransactionScope>();
 
-export function jobBegan(lock: HeldLock): void {
-  jobNumbers.set(lock, ++jobCount);
-}
-
 /** Create one when a transaction begins. */
 export class TransactionScope {
-  readonly #earlierJobs = jobCount;
+  readonly #earlierJobs = startedJobs();
   /** The transaction's function can pass its connection out to the rest of this lock's function. */
   readonly #around = trackedLocks()?.[0];
 
@@ -42,9 +35,11 @@ export class TransactionScope {
    * or under the same lock. A shared queue or a driver's callback can give a call the async context of any other job.
    */
   innerJob(): HeldLock | undefined {
-    if (jobCount === this.#earlierJobs) return undefined;
+    if (startedJobs() === this.#earlierJobs) return undefined;
     const locks = trackedLocks() ?? [];
     const isInside = storage?.getStore()?.includes(this) === true || locks.some((lock) => lock === this.#around);
-    return isInside ? locks.find((lock) => (jobNumbers.get(lock) ?? 0) > this.#earlierJobs && lock.held) : undefined;
+    return isInside
+      ? locks.find((lock) => HeldLock.sectionOf(lock).jobNumber > this.#earlierJobs && lock.held)
+      : undefined;
   }
 }

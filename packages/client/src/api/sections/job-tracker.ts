@@ -5,7 +5,6 @@ import { uncertain } from '../../errors/outcome.ts';
 import type { Hold } from '../../locks/hold.ts';
 import { HeldLock, type LockBody } from '../held-lock.ts';
 import type { HoldingContext } from '../holding.ts';
-import { jobBegan } from './inner-jobs.ts';
 import { JobGate } from './job-gate.ts';
 import type { JobResults, JobRun } from './job-results.ts';
 import { Leftovers } from './leftovers.ts';
@@ -18,6 +17,7 @@ const MAX_REASSIGN_DELAY_MS = 30_000;
 /** The callbacks that run under one client's locks. */
 interface Sections {
   readonly isInside: boolean;
+  isRunning(hold: Hold): boolean;
 }
 
 type Acquire<Other> = (signal: AbortSignal | undefined, isAdmitted?: true) => Promise<HeldLock | Other>;
@@ -46,7 +46,12 @@ class Term {
 
   /** The terms whose reassignment waits for the running jobs. */
   readonly #leaving = new Set<Hold>();
+  readonly #sections: Sections;
   #cancelDelay: (() => void) | undefined;
+
+  constructor(sections: Sections) {
+    this.#sections = sections;
+  }
 
   /** Aborts the signal between two jobs, because the next owner would repeat an interrupted one. */
   reassign(hold: Hold): void {
@@ -70,7 +75,7 @@ class Term {
 
   /** Whether `close()` has let its jobs finish, and its leader may still be running. */
   get refusesJobs(): boolean {
-    return !this.gate.isClosed && isAnyInUse(this.holds);
+    return !this.gate.isClosed && isAnyInUse(this.holds, this.#sections);
   }
 
   /** Rejects the jobs that the gate has delayed, and those that wait for their lock. */
@@ -115,7 +120,7 @@ export class JobTracker {
     this.results = results;
     this.leftovers = new Leftovers(holding);
     this.#holding = holding;
-    this.#sharedTerm = holding.isKnown ? undefined : new Term();
+    this.#sharedTerm = holding.isKnown ? undefined : new Term(sections);
   }
 
   /** Returns the locks, of any client, whose running callbacks enclose the current call. */
@@ -170,25 +175,28 @@ export class JobTracker {
    */
   async run<Value>(run: JobRun, enclosing: readonly HeldLock[], lock: HeldLock, body: LockBody<Value>): Promise<Value> {
     const own = HeldLock.holdOf(lock);
+    const section = HeldLock.sectionOf(lock);
     const outer = holdsOf(enclosing);
     const { call } = run;
     const holds = new Set([own, own.root]);
     const job: Job = { call, number: ++this.#startedCount, holds, pruneSize: MIN_PRUNE_SIZE, hasEndedWatch: false };
     // Do not start a job that already counts as interrupted. It could not be recorded as done, so it would run twice.
-    const earlier = isAnyInUse(this.#interruptedHolds) ? own.closedLoss() : this.#interruption(job, own, outer);
+    const earlier = isAnyInUse(this.#interruptedHolds, this.#sections)
+      ? own.closedLoss()
+      : this.#interruption(job, own, outer);
     if (earlier !== undefined) {
       this.results.refused(lock.name, run, earlier);
       throw earlier;
     }
     const gates = this.#gatesOf(this.#termsOf(enclosing));
     jobsByLock.set(lock, job);
-    jobBegan(lock);
+    section.beginJob();
     for (const gate of gates) gate.started(lock, outer);
     this.results.started(lock, run, () => this.#interruption(job, own, outer) !== undefined);
-    own.work = 'running';
+    section.work = 'running';
     try {
       const value = await startWork(call, body, lock);
-      own.work = 'ended';
+      section.work = 'ended';
       checkResult(call, lock.name, value);
       const interruption = this.#interruption(job, own, outer);
       if (interruption === undefined && own.overrunLoss === undefined) this.results.add(lock, run);
@@ -197,11 +205,11 @@ export class JobTracker {
       if (outer.length > 0 && call !== 'each') this.results.returnedAfterAbort(lock, interruption);
       throw interruption;
     } catch (error) {
-      if (own.work === 'running') keepAsThrown(error);
+      if (section.work === 'running') keepAsThrown(error);
       this.results.failed(lock, this.#interruption(job, own, outer) ?? error);
       throw error;
     } finally {
-      own.work = 'ended';
+      section.work = 'ended';
       this.results.ended(lock);
       jobsByLock.delete(lock);
       for (const gate of gates) gate.ended(lock);
@@ -262,7 +270,7 @@ export class JobTracker {
 
   /** Marks the lock as an election leader's. */
   lead(lock: HeldLock): void {
-    termsByLock.set(lock, this.#sharedTerm ?? new Term());
+    termsByLock.set(lock, this.#sharedTerm ?? new Term(this.#sections));
   }
 
   /** Asks the function of a spread's item to stop, once its running jobs have ended. Not for a closing client. */
@@ -364,9 +372,9 @@ function refusesJobs(term: Term): boolean {
  * Whether work may still be running under one of the locks. Removes finished locks from the set, so that repeated calls
  * are cheap.
  */
-function isAnyInUse(holds: Set<Hold>): boolean {
+function isAnyInUse(holds: Set<Hold>, sections: Sections): boolean {
   for (const hold of holds) {
-    if (hold.hasBody || !hold.isOver) return true;
+    if (sections.isRunning(hold) || !hold.isOver) return true;
     holds.delete(hold);
   }
   return false;

@@ -4,6 +4,7 @@ import { uncertain } from '../../errors/outcome.ts';
 import type { Hold } from '../../locks/hold.ts';
 import { HeldLock } from '../held-lock.ts';
 import type { HoldingContext } from '../holding.ts';
+import { startedJobs } from '../section.ts';
 
 /** The pending jobs that were called under one lock. */
 interface InnerJobs {
@@ -17,7 +18,6 @@ interface InnerJobs {
 const innerJobs = new WeakMap<Hold, InnerJobs>();
 /** The jobs that have found a signal aborted, with its reason. */
 const stoppedJobs = new WeakMap<HeldLock, LockdError>();
-let startedCount = 0;
 
 /**
  * Stops the work that a function leaves running when it throws, such as the other branches of `Promise.all`: the
@@ -42,14 +42,14 @@ export class Leftovers {
   }
 
   #abort(hold: Hold): void {
-    const earlierCount = startedCount;
+    const earlierCount = startedJobs();
     let reason: LockdError | undefined;
     hold.abortQuietly(() => {
       // Without async context tracking, any job of the client may be the reader.
       if (!this.#holding.isKnown && this.#pendingCount > 0) return undefined;
       reason ??= thrownError(hold.spec.name);
       for (const lock of this.#holding.enclosing())
-        if (HeldLock.holdOf(lock).jobNumber > earlierCount) stoppedJobs.set(lock, reason);
+        if (HeldLock.sectionOf(lock).jobNumber > earlierCount) stoppedJobs.set(lock, reason);
       return reason;
     });
   }
@@ -72,12 +72,7 @@ export class Leftovers {
     }
   }
 
-  /** Called before the function of such a job. */
-  started(lock: HeldLock): void {
-    HeldLock.holdOf(lock).jobNumber = ++startedCount;
-  }
-
-  /** Called after that function has returned, before the job is recorded. */
+  /** Called after the function of such a job has returned, before the job is recorded. */
   throwIfStopped(lock: HeldLock): void {
     const reason = stoppedJobs.get(lock);
     if (reason !== undefined) throw uncertain(reason);

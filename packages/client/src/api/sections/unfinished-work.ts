@@ -3,6 +3,7 @@ import type { ClientCore } from '../../core/client-core.ts';
 import { shortList } from '../../errors/warnings.ts';
 import type { Hold } from '../../locks/hold.ts';
 import { HeldLock } from '../held-lock.ts';
+import type { Section } from '../section.ts';
 import type { CriticalSections } from './critical-sections.ts';
 import { CRON_JOB_CURE } from './job-results.ts';
 
@@ -27,10 +28,12 @@ export function unfinishedWork(core: ClientCore, sections: CriticalSections, wai
   const held = new Set(core.holds(now));
   const bodies = sections.running.map(HeldLock.holdOf);
   const finished = new Set(sections.running.filter((lock) => sections.jobs.results.has(lock)).map(HeldLock.holdOf));
-  const running = bodies.filter((hold) => hold.work === 'running');
-  const unreleased = [...held].filter((hold) => !hold.hasBody);
+  const whoseWork = (state: Section['work']): Hold[] =>
+    sections.running.filter((lock) => HeldLock.sectionOf(lock).work === state).map(HeldLock.holdOf);
+  const running = whoseWork('running');
+  const unreleased = [...held].filter((hold) => !sections.isRunning(hold));
   // Only a tick keeps its lock after an interruption, to record that.
-  const stopped = [...held].filter((hold) => hold.work === 'ended' && !finished.has(hold));
+  const stopped = whoseWork('ended').filter((hold) => held.has(hold) && !finished.has(hold));
 
   const { isAttached, waitingSinceMs } = core.session;
   const isSilent = stopped.length > 0 || !isAttached || now.monotonicMs - waitingSinceMs >= MIN_SILENCE_MS;

@@ -110,7 +110,7 @@ async function callFunction(schedule: Schedule, lock: HeldLock, run: Run): Promi
     });
   } catch (thrown) {
     error = thrown;
-    hold.hasFailedBody = true;
+    hold.expectLoss();
     // `lock.signal` would count as a read by the application, and interrupt the jobs that still run inside the tick.
     // The overtime only postpones the abort, and must not turn a handover into a failure.
     const isStopped = hold.signal.aborted || shutdown.isInOvertime;

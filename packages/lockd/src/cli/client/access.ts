@@ -1,7 +1,7 @@
 import { readSecrets, readTextFile, secretTls, tlsInFiles } from '@lockd/client/node';
 import { fileFailure, passwordIn, readHeaders, tokensIn } from '@lockd/client/portable';
-import { directoryAgent } from '../../this-machine/directory-socket.ts';
 import type { Access } from '../../support/node-connection.ts';
+import { directoryAgent } from '../../this-machine/directory-socket.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { givenEndpoints, localIdentityOf, secretOf } from './target.ts';
 

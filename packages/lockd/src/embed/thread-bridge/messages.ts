@@ -5,11 +5,11 @@
 import type { WarningCode } from '@lockd/client/portable';
 import type { NodeStatus } from '@lockd/client/protocol';
 import type { NodeConfiguration } from '../../config/settings.ts';
-import type { Silence } from '../../this-machine/heartbeat.ts';
 import type { NodeMode } from '../../node/lock-node.ts';
 import type { StartErrorCode } from '../../storage/node-error.ts';
 import type { FrameSocket } from '../../support/frame-socket.ts';
 import type { LogFields, LogLevel } from '../../support/log.ts';
+import type { Silence } from '../../this-machine/heartbeat.ts';
 import type { Discover } from '../discovery/prober.ts';
 import type { InstanceConfiguration, InstanceServer } from '../worker-thread/member/instance-server.ts';
 import type { PodConfiguration } from '../worker-thread/pod/pod-server.ts';

@@ -7,11 +7,11 @@ import { parentPort, workerData } from 'node:worker_threads';
 import type { WarningCode } from '@lockd/client/portable';
 import { assertNever, invariant } from '@lockd/raft';
 import { createCrashProbe, lifeSystem, warningOnce } from '../../crashes/life.ts';
-import { heartbeatFile, type Silence, startHeartbeat } from '../../this-machine/heartbeat.ts';
 import { LockNode } from '../../node/lock-node.ts';
 import { NodeStartError, withCauses } from '../../storage/node-error.ts';
 import { keptAlive, realClock } from '../../support/clock.ts';
 import { type Logger, loggerOf, silentLogger } from '../../support/log.ts';
+import { heartbeatFile, type Silence, startHeartbeat } from '../../this-machine/heartbeat.ts';
 import {
   CHECKED,
   type Discovered,

@@ -4,8 +4,8 @@ import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { HostElection } from '../../../src/embed/app-thread/host-election.ts';
 import type { StartMarker } from '../../../src/embed/app-thread/start-marker.ts';
-import { awaitSilence, startHeartbeat } from '../../../src/this-machine/heartbeat.ts';
 import { sleep } from '../../../src/support/clock.ts';
+import { awaitSilence, startHeartbeat } from '../../../src/this-machine/heartbeat.ts';
 import { MemoryHeartbeat } from '../../this-machine/memory-heartbeat.ts';
 
 /** What the containers of one volume share. Without `isLocal`, that includes neither the file lock nor the socket. */

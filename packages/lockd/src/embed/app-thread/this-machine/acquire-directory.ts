@@ -29,14 +29,15 @@
  * The new host creates `socket` and writes `host` last. `flock` would make `host`, the claim set and the scan
  * unnecessary, but it needs another native addon, and the last release shares the directory.
  */
+
+import { spaceRemedy } from '../../../node/remedies.ts';
+import { NodeStartError } from '../../../storage/node-error.ts';
+import { type Clock, keptAlive } from '../../../support/clock.ts';
 import { isListeningInDirectory, socketProblem } from '../../../this-machine/directory-socket.ts';
 import { awaitSilence, heartbeatFile } from '../../../this-machine/heartbeat.ts';
 import { awaitVacancy } from '../../../this-machine/host-claim.ts';
 import { dialProvenHost, type HostedDirectory, UnprovenHostError } from '../../../this-machine/host-proof.ts';
-import { spaceRemedy } from '../../../node/remedies.ts';
 import { lastHostName } from '../../../this-machine/local-machine.ts';
-import { NodeStartError } from '../../../storage/node-error.ts';
-import { type Clock, keptAlive } from '../../../support/clock.ts';
 import { THIS_MACHINE } from '../../discovery/peers.ts';
 import { type NodeThread, startNodeThread } from '../../thread-bridge/node-thread.ts';
 import type { LocalIdentity } from '../directory.ts';

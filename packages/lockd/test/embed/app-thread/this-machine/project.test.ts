@@ -2,8 +2,8 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import url from 'node:url';
 import { describe, expect, test, vi } from 'vitest';
-import { refuseOtherProject } from '../../../../src/embed/app-thread/this-machine/project.ts';
 import { parseOptions } from '../../../../src/embed/app-thread/options.ts';
+import { refuseOtherProject } from '../../../../src/embed/app-thread/this-machine/project.ts';
 import {
   including,
   processWarnings,
