@@ -556,6 +556,26 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
       expect([error, isRetryable(error)]).toMatchObject([{ code: '25P03' }, true]);
     });
 
+    test.each([
+      ['COMMIT', false, [1]],
+      ['ROLLBACK', true, []],
+    ])(
+      'an idle timeout that answers the COMMIT, after a %s on the primary, is retryable: %s',
+      async (end, ...expected) => {
+        const own = await (pool as pg.Pool).connect();
+        const query = own.query.bind(own) as (...args: unknown[]) => Promise<unknown>;
+        const asRouter = async (...args: unknown[]) => {
+          if (args[0] !== 'COMMIT') return query(...args);
+          spy.mockRestore();
+          await query(end);
+          throw Object.assign(new Error('the standby has ended its half'), { code: '25P03' });
+        };
+        const spy = vi.spyOn(own, 'query').mockImplementation(asRouter as never);
+        vi.spyOn(pool as pg.Pool, 'connect').mockImplementationOnce((async () => own) as never);
+        expect([await run((db) => db.query(add(1))).catch(isRetryable), await sales()]).toEqual(expected);
+      },
+    );
+
     test('a lost connection is not retryable after a COMMIT with a callback', async () => {
       const { cut, relayed } = await openRelayed();
       const verdict = await relayed(async (db) => {
