@@ -38,8 +38,9 @@ export class LossCheck implements MessageObserver {
       const report = this.#reports.get(`${grant.lock?.session}/${grant.lock?.handle}`);
       if (report === undefined) continue;
       const { reason, atMs } = report;
-      // A tick keeps its lock after its `maxHold`, until it is released.
-      if (reason === 'max-hold' && lossOf(root) === reason && root.lock?.state === 'released') continue;
+      // A tick keeps its lock after its `maxHold`, until it is released, and so does its re-entry.
+      const isOverrun = (each: Grant): boolean => lossOf(each) === 'max-hold' && each.lock?.state === 'released';
+      if (reason === 'max-hold' && lossOf(root) === reason && [root, grant].some(isOverrun)) continue;
       const isHeldLater = observed.some((other) => other.root === root && other.lastHeldMs > atMs);
       // A signal keeps its first reason, which may be that of `close()`.
       const hasReason = [reason, 'client-closed'].includes(String(lossOf(grant))) || lossOf(root) === reason;
