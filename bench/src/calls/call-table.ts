@@ -1,10 +1,11 @@
 /** The calls that `npm run bench -- calls` times. */
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { Agent, request } from 'node:http';
 import type { LockClient } from '@lockd/client';
 import { sqlFence } from '@lockd/client/fencing';
 import { redisForLocks } from '@lockd/client/redis';
-import { runCli } from '@lockd/testkit';
+import { runCli, until } from '@lockd/testkit';
 import type { DriverSpec, SectionDriver } from '../drivers/driver.ts';
 import { createRedlock } from '../drivers/section-drivers.ts';
 
@@ -26,6 +27,7 @@ export interface Call {
   readonly name: string;
   readonly server?: Server;
   /** Such a call is timed with one caller only. */
+  readonly isSerial?: true;
   readonly startsProcess?: true;
   /** Runs once in each load generator. */
   open(setting: Setting): Run | Promise<Run>;
@@ -75,6 +77,17 @@ export const CALLS: readonly Call[] = [
     },
   },
   {
+    name: 'semaphore.tryPermit and release',
+    open({ locks }) {
+      const semaphore = locks.semaphore('semaphore', { limit: PERMITS });
+      return async () => {
+        const permit = await semaphore.tryPermit();
+        check(permit !== undefined, 'a free permit was busy');
+        await permit.release();
+      };
+    },
+  },
+  {
     name: 'limiter.run',
     open({ locks }) {
       // With a `rate`, the row would show only that rate.
@@ -82,6 +95,23 @@ export const CALLS: readonly Call[] = [
       return () => limiter.run(empty);
     },
   },
+  {
+    name: 'limiter.run, cost and setCost',
+    open({ locks }) {
+      const limiter = locks.limiter('quotas', { rates: { tokens: { rate: 10 ** 12, per: '1s' } } });
+      return () => limiter.run({ cost: { tokens: 1000 } }, (call) => call.setCost({ tokens: 400 }));
+    },
+  },
+  sdk('limiter.pause', (locks, name) => locks.limiter(name, { concurrency: 1 }).pause('1s')),
+  sdk('spread of one item, and stop', async (locks, name) => {
+    const owned = Promise.withResolvers<void>();
+    const spread = locks.spread(name, { items: ['a'], onError: owned.reject }, (_, { signal }) => {
+      owned.resolve();
+      return once(signal, 'abort');
+    });
+    await owned.promise.finally(() => spread.stop());
+  }),
+  { name: 'rerunSchedule of a batch', isSerial: true, open: openRerun },
   sdk('once, new', (locks, name) => locks.once(name, { key: `${++serial}`, keep: KEEP }, empty)),
   {
     name: 'once, duplicate',
@@ -135,6 +165,22 @@ export async function openCall(name: string, setting: Setting): Promise<SectionD
   return { run: (_worker, lockName) => run(lockName) as Promise<void>, close: empty };
 }
 
+/** The schedule has one tick, which each call repeats. Its item has finished, so it is skipped. */
+async function openRerun({ locks }: Setting): Promise<Run> {
+  const name = `rerun/${process.pid}`;
+  const due = new Date(Date.now() + 2000);
+  const pattern = `${due.getUTCSeconds()} ${due.getUTCMinutes()} ${due.getUTCHours()} * * *`;
+  locks.schedule(name, pattern, { timeZone: 'UTC' }, ({ each }) =>
+    each('step', ['a'], { id: String, retry: { attempts: 3 } }, empty),
+  );
+  const hasRun = async (): Promise<boolean> => (await locks.listSchedules(name))[0]?.ticks.length === 1;
+  await until('the tick has run', hasRun);
+  return async () => {
+    const { outcome } = await locks.rerunSchedule(name, { force: true, wait: '10s' });
+    check(outcome === 'succeeded', `a rerun is ${outcome}`);
+  };
+}
+
 function openHttp({ address }: Setting): Run {
   const { hostname: host, port } = new URL(address);
   // With a timeout, the agent closes an idle connection before the server does.
@@ -168,6 +214,7 @@ async function openFence({ locks, address }: Setting): Promise<Run> {
 function cli(command: `lockd ${string}`, argumentsOf: (name: string) => readonly string[]): Call {
   return {
     name: command,
+    isSerial: true,
     startsProcess: true,
     open({ spec: { endpoints, embedOptions } }) {
       const secret = embedOptions?.secret;
