@@ -64,13 +64,23 @@ export class CopyCheck {
     }
     for (const witness of witnesses.filter(({ isAsked }) => !isAsked)) {
       witness.isAsked = true;
-      transport.inquire(witness.address, (hello) => {
+      transport.inquire(witness.address, (hello, hasOtherTls) => {
         witness.isAsked = false;
-        witness.state = hello === undefined ? 'silent' : this.#judge(witness.address, hello);
+        if (hello !== undefined) witness.state = this.#judge(witness.address, hello);
+        else witness.state = hasOtherTls === true ? this.#judgeStranger(witness.address) : 'silent';
         if (witness.state === 'objects') this.#quietTicks = 0;
       });
     }
     clock.after(TICK_MS, () => this.#tick(witnesses));
+  }
+
+  /** The original may have another peer secret, as it has if it chose its own after the copy was made. */
+  #judgeStranger(address: string): Witness['state'] {
+    const { self, driver } = this.#dependencies;
+    if (driver.pendingCopyCheck()?.members.get(self) !== address) return 'silent';
+    const evidence = `a server with other peer credentials runs at ${address}, and may be ${self}. If it is not, start this node with --moved`;
+    driver.reportCopyCheck({ type: 'running', evidence });
+    return 'objects';
   }
 
   #judge(address: string, { name, identity, standing }: PeerHello): Witness['state'] {

@@ -1,3 +1,4 @@
+import { tlsFailureOf } from '@lockd/client/node';
 import type { Clock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import type { PeerHello } from './handshake.ts';
@@ -14,6 +15,16 @@ export type InquiryResult =
   /** The WebSocket opened, but the node sent no handshake: it refused the request, is stopping, or is frozen. */
   | { readonly type: 'connected' }
   | { readonly type: 'failed'; readonly reason: string; readonly code?: string | undefined };
+
+export type InquiryListener = (hello: PeerHello | undefined, hasOtherTls?: boolean) => void;
+
+/** Whether a server has answered, but without TLS, or with certificates that do not match this node's. */
+export function hasOtherTls(result: InquiryResult): boolean {
+  if (result.type !== 'failed') return false;
+  const failure = tlsFailureOf({ code: result.code, message: '' });
+  // EPROTO covers many errors of OpenSSL.
+  return result.code === 'EPROTO' || (failure !== undefined && failure !== 'reset');
+}
 
 /**
  * Fetches the handshake of the node at a peer address, on a separate connection. Calls `done` once, asynchronously,

@@ -1,4 +1,5 @@
-import { cpSync } from 'node:fs';
+import { cpSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { freePorts } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import type { NodeConfiguration } from '../../src/index.ts';
@@ -30,17 +31,30 @@ test.each([
   expect(outcome).toBe(expected);
 });
 
-test('a copy of the data directory still finds the running original behind its closed peer port', async () => {
-  const { nodes, node } = await singleNode({ clientToken });
+test.each([
+  ['has its secret', {}, 'n1 already runs'],
+  ['is older than its secret', {}, 'other peer credentials runs'],
+  ['has a secret, unlike it', { insecurePeerListen: true }, 'other peer credentials runs'],
+])('a copy of the data directory finds the running original, if it %s', async (how, original, evidence) => {
+  const { nodes, node } = await singleNode({ clientToken, ...original });
+  // By then, the log has the node's address.
+  await expect.poll(() => node.status().level).toBe(node.status().latestLevel);
   await nodes.stopNode('n1');
   cpSync(nodes.dataDirOf('n1'), nodes.dataDirOf('copy'), { recursive: true });
+  if (how === 'is older than its secret') rmSync(join(nodes.dataDirOf('copy'), 'peer-secret'));
   await nodes.startNode('n1');
   const anyPort = { host: '127.0.0.1', port: 0 };
   const settings = { name: 'n1', clientToken, listenClient: anyPort, listenPeer: anyPort };
   const initialCluster = new Map([['n1', '127.0.0.1:0']]);
-  const copy = await LockNode.start({ ...settings, initialCluster, dataDir: nodes.dataDirOf('copy') });
+  const start = (moved: boolean) =>
+    LockNode.start({ ...settings, initialCluster, moved, dataDir: nodes.dataDirOf('copy') });
+  const copy = await start(false);
   nodes.nodes.set('copy', copy);
-  await expect.poll(() => copy.status().reason).toContain(`n1 already runs at ${node.peerAddress}`);
+  await expect.poll(() => copy.status().reason).toContain(`${evidence} at ${node.peerAddress}`);
+  await nodes.stopNode('copy');
+  const moved = await start(true);
+  nodes.nodes.set('copy', moved);
+  await expect.poll(() => moved.status().role).toBe('leader');
 });
 
 test('a node with a closed peer port names the setting that a second member needs', async () => {
