@@ -7,15 +7,14 @@
  * - `["items", RUN, STEP, KEY_ID, isIncomplete, isPermanent, NAME, CODE, COUNT, [IDS]]`: a step's failures of one kind.
  * - `["run", RUN, NEXT, UNTIL, hasSteps, NAME, CODE]`: a run has failed. RUN is its fencing token.
  * - `["replaced", KEY_ID]`: a later tick has run the step with the same `key`.
- * - `["sealed"]`: a later tick has found this one without a success, after which only a rerun can finish it. Before,
- *   the `runNow()` of a release without these latches could have.
+ * - `["sealed", RUN]`: a later tick has found this one without a success, after which only a rerun can finish it. Before,
+ *   the `runNow()` of a release without these latches could have. Each failed rerun repeats it, so that a read finds it.
  *
- * `NAME/lockd:made-up/TICK` exists once the tick has succeeded after all.
+ * `NAME/lockd:made-up/TICK` exists once the tick has succeeded after all. The key of `NAME/lockd:first-tick/KEY_ID` is the
+ * first tick that has run a step with that `key`.
  */
 // oxlint-disable no-restricted-globals -- `Date` only converts times here, and never reads the clock.
 import { canonicalName, nameProblem } from '../protocol/names.ts';
-
-export const SEALED_KEY: string = JSON.stringify(['sealed']);
 
 export interface StoredError {
   readonly name: string | null;
@@ -59,6 +58,18 @@ export function unfinishedNameOf(schedule: string, tick: number): string {
 
 export function madeUpNameOf(schedule: string, tick: number): string {
   return `${schedule}/lockd:made-up/${new Date(tick).toISOString()}`;
+}
+
+export function firstTickNameOf(schedule: string, keyId: string): string {
+  return `${schedule}/lockd:first-tick/${keyId}`;
+}
+
+export function sealedKey(run: number): string {
+  return JSON.stringify(['sealed', run]);
+}
+
+export function isSealed(keys: readonly string[]): boolean {
+  return keys.some((key) => fieldsOf(key)[0] === 'sealed');
 }
 
 export function itemsKey(run: number, items: FailedItems): string {

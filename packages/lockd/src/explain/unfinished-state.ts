@@ -75,7 +75,8 @@ export async function readTicks(
 ): Promise<OpenTick[]> {
   const read = async (scheduledAt: number): Promise<OpenTick[]> => {
     const tick = unfinishedTickOf((await latchOf(unfinishedNameOf(name, scheduledAt), reader))?.keys ?? []);
-    return isOpen(tick, nowMs) ? [{ ...tick, scheduledAt }] : [];
+    if (!isOpen(tick, nowMs) || (await latchOf(madeUpNameOf(name, scheduledAt), reader)) !== undefined) return [];
+    return [{ ...tick, scheduledAt }];
   };
   return (await Promise.all(times.map(read))).flat();
 }

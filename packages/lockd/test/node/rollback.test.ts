@@ -62,10 +62,20 @@ test.for([
     if (delayMs > 0) copy.holdSyncs();
     await hosts.time.pass(delayMs);
     copy.releaseSyncs();
-    await expect(pay(client)).rejects.toThrow(`it lacks log entry ${token}, which this client has seen`);
+    await expect(pay(client)).rejects.toThrow(/it lacks log entry \d+, which this client has seen/);
     expect(await pay(await newClient('new'))).toBeGreaterThan(token);
   },
 );
+
+test.each(['ran', 'was told of'])('a client that %s a job refuses a snapshot from during that job', async (role) => {
+  const [client, other] = [await newClient('old'), await newClient('other')];
+  const copy = newDisk(hosts.time, hosts.chance, () => 0, node.disk.identity);
+  const runner = role === 'ran' ? client : other;
+  await settled(runner.once('payout', { key: 'December', keep: '60d' }, () => copy.copyFrom(node.disk)));
+  if (runner === other) expect(await pay(client)).toBe(0);
+  await restart(() => copy);
+  await expect(pay(client)).rejects.toThrow('which this client has seen');
+});
 
 test.each(['a restart', 'a move'])('after %s, a client keeps its lock, and skips the job', async (how) => {
   const client = await newClient('old');

@@ -37,6 +37,39 @@ describe('retry on each', () => {
     ]);
   });
 
+  test('skips no tick for an item that fails slowly', async () => {
+    const { cluster, sent } = await start(
+      ({ each }, { send }) =>
+        each('send', range(2), { id, concurrency: 2, retry: { attempts: 5 } }, async (item) => {
+          await send(item, item === 0 ? 30_000 : 10);
+          if (item === 0) throw failure('E504');
+        }),
+      { pattern: MINUTELY },
+    );
+    await cluster.advance('230s');
+    expect(countOf(sent, 1)).toBe(4);
+  });
+
+  test.each([
+    ['lets the next step run', 40_000, [1]],
+    ['ends the run if it hangs', 600_000, []],
+  ])('an attempt that is still running at maxHold %s', async (_, secondMs, later) => {
+    const { cluster, sent, outcome } = await start(
+      async ({ each }, { send }) => {
+        const retry = { attempts: 2 };
+        let attempts = 0;
+        await each('first', [0], { id, retry }, async (item) => {
+          await send(item, ++attempts === 1 ? 10 : secondMs);
+          throw failure('E504');
+        }).catch(ignore);
+        await each('second', [1], { id }, (item) => send(item, 10));
+      },
+      { schedule: { maxHold: '30s' } },
+    );
+    await cluster.advance('70s');
+    expect([sent, await outcome()]).toEqual([[0, 0, ...later], 'failed']);
+  });
+
   test('holds the list back in an outage, and finishes it afterwards', async () => {
     let isDown = true;
     const { cluster, sent, outcome } = await start(({ each }, { send }) =>

@@ -1,4 +1,5 @@
-import type { LockClient, RerunOptions, ScheduleOptions } from '@lockd/client';
+import type { LockClient, RerunOptions, ScheduleOptions, Tick } from '@lockd/client';
+import { unfinishedTickOf } from '@lockd/client/schedule-format';
 import { describe, expect, test } from 'vitest';
 import { scheduleOf } from '../../src/explain/schedule-report.ts';
 import { readUnfinished } from '../../src/explain/unfinished-state.ts';
@@ -190,4 +191,70 @@ test('an abort ends the wait, and leaves the request', async () => {
   expect(await call).toBe('mine');
   await cluster.advance('3s');
   expect(done).toHaveLength(2);
+});
+
+describe('an older tick', () => {
+  const fail = (code: string): never => {
+    throw Object.assign(new Error('failed'), { code });
+  };
+  const secondOf = (date: Date) => (date.getTime() - FIRST.getTime()) / 1000;
+  async function everyTenSeconds(body: (tick: Tick) => unknown) {
+    const { cluster, a, schedule } = await setUp();
+    schedule(a, '*/10 * * * * *', body);
+    const rerun = (second = 0) =>
+      cluster.advanceUntil(a.rerunSchedule('job', { ...WAIT, scheduledAt: new Date(FIRST.getTime() + 1000 * second) }));
+    const unfinished = async () => (await a.listSchedules())[0]?.unfinished?.map((tick) => secondOf(new Date(tick)));
+    return { cluster, rerun, unfinished };
+  }
+
+  test('with a key is refused once the records of that key’s first tick have expired', async () => {
+    const charges: string[] = [];
+    const { cluster, rerun, unfinished } = await everyTenSeconds(({ each, scheduledAt }) => {
+      const key = String(Math.floor(secondOf(scheduledAt) / 60));
+      return each('charge', range(3), { id, key, keep: '124s' }, (item) =>
+        key === '0' && item === 1 ? fail('E402') : charges.push(`${key} ${item}`),
+      );
+    });
+    await cluster.advance('100s');
+    expect([await unfinished(), await rerun(50)]).toMatchObject([[50], { error: { code: 'E402' } }]);
+    await cluster.advance('40s');
+    expect([await unfinished(), await rerun(50)]).toMatchObject([[], { error: { code: 'LOCKD_WAIT_TIMEOUT' } }]);
+    expect(charges).toEqual([...new Set(charges)]);
+  });
+
+  test('can be run again after any number of failed reruns', async () => {
+    const { cluster, rerun } = await everyTenSeconds(({ each, scheduledAt }) =>
+      each('charge', range(4), { id }, (item) => secondOf(scheduledAt) === 0 && fail(`E${item}`)),
+    );
+    await cluster.advance('150s');
+    for (let count = 0; count < 8; count++) expect(await rerun()).toMatchObject({ outcome: 'failed' });
+  });
+
+  test('keeps its items and its time limit after a rerun that fails before its step', async () => {
+    let isDown = false;
+    const { a, cluster, schedule } = await setUp();
+    schedule(a, MINUTELY, ({ each }) =>
+      isDown ? fail('E503') : each('charge', range(2), { id, keep: '62d' }, (item) => item === 1 && fail('E402')),
+    );
+    await cluster.advance('4s');
+    const latch = async () => (await a.inspect(`job/lockd:unfinished/${FIRST.toISOString()}`)).latch;
+    const before = unfinishedTickOf((await latch())?.keys ?? []);
+    isDown = true;
+    expect(await cluster.advanceUntil(a.rerunSchedule('job', WAIT))).toMatchObject({ error: { code: 'E503' } });
+    expect(unfinishedTickOf((await latch())?.keys ?? [])).toEqual({
+      ...before,
+      until: FIRST.getTime() + 62 * 86_400_000,
+    });
+    expect((await latch())?.restMs).toBeGreaterThan(61 * 86_400_000);
+  });
+
+  test('of a batch counts as one, even if it has failed before its first step', async () => {
+    const { a, cluster, schedule } = await setUp();
+    schedule(a, MINUTELY, ({ each, scheduledAt }) =>
+      secondOf(scheduledAt) === 60 ? fail('E503') : each('charge', range(1), { id }, () => {}),
+    );
+    await cluster.advance('70s');
+    const { latch } = await a.inspect('job/lockd:unfinished/2027-03-01T03:01:00.000Z');
+    expect(unfinishedTickOf(latch?.keys ?? [])).toMatchObject({ hasSteps: true, error: { code: 'E503' } });
+  });
 });

@@ -17,22 +17,24 @@ export class RetryTime {
   /** On the monotonic clock. */
   readonly #untilMs: number;
   #creditMs = 0;
+  /** While `credit` runs, the start of the time that is not credited yet. */
+  #fromMs = Number.POSITIVE_INFINITY;
 
   /** Call this as the run starts. `hold` is that of its tick. */
   constructor(parts: Parts, hold: Hold) {
     this.#parts = parts;
     this.#hold = hold;
-    this.#untilMs = this.#nowMs + (parts.maxHoldMs ?? Number.POSITIVE_INFINITY);
+    this.#untilMs = this.nowMs + (parts.maxHoldMs ?? Number.POSITIVE_INFINITY);
   }
 
-  get #nowMs(): number {
+  get nowMs(): number {
     return this.#parts.core.timers.now().monotonicMs;
   }
 
-  /** Whether an attempt may follow a pause of this length. */
-  hasRoomFor(pauseMs: number): boolean {
+  /** Whether a pause and an attempt of this total length may begin. */
+  hasRoomFor(ms: number): boolean {
     const { monotonicMs, wallMs } = this.#parts.core.timers.now();
-    return monotonicMs + pauseMs < this.#untilMs && wallMs + pauseMs < this.#parts.times.next(wallMs);
+    return monotonicMs + ms < this.#untilMs && wallMs + ms < this.#parts.times.next(wallMs);
   }
 
   /** Resolves with true after `ms`, or with false once `close()` begins, or the tick's signal or `cancel` aborts. */
@@ -56,14 +58,18 @@ export class RetryTime {
 
   /** Runs `work`, which delays first attempts, and postpones the run's `maxHold` by its time. */
   async credit(work: () => Promise<void>): Promise<void> {
-    const fromMs = this.#nowMs;
+    this.#fromMs = this.nowMs;
     await work();
-    this.#creditMs += this.#nowMs - fromMs;
+    this.#creditMs += this.nowMs - this.#fromMs;
+    this.#fromMs = Number.POSITIVE_INFINITY;
   }
 
   /** Called when `maxHold` is over. Returns how much longer the run may take. */
   takeCredit(): number {
-    const ms = this.#creditMs;
+    // Running work counts only up to the original `maxHold`, so that an attempt that hangs still ends the run.
+    const runningMs = Math.max(0, this.#untilMs - this.#fromMs);
+    const ms = this.#creditMs + runningMs;
+    this.#fromMs += runningMs;
     this.#creditMs = 0;
     return ms;
   }

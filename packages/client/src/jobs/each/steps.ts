@@ -27,6 +27,8 @@ export class Steps {
   /** The error of a wrong call, which nothing makes good. */
   #mistake: Failure | undefined;
   #hasEnded = false;
+  /** When the function's present attempt began, or its latest step ended. */
+  #progressMs = 0;
   /** Those of the last attempt that has reached a step. */
   #earlierResults: readonly StepResult[] = [];
 
@@ -77,6 +79,7 @@ export class Steps {
    */
   async around(work: () => unknown, outcome: Deferred<unknown>): Promise<void> {
     for (let attempt = 1; ; attempt++) {
+      this.#progressMs = this.#run.retryTime.nowMs;
       let value: unknown;
       let thrown: Failure | undefined;
       try {
@@ -110,7 +113,9 @@ export class Steps {
     if (retry === undefined || signal.aborted || this.#mistake !== undefined || cause === undefined) return failure;
     const event = { clock: core.timers.warningClock, subject: name };
     const pauseMs = retry.pauseMs(attempt);
-    if ((await retry.verdict(cause.error, attempt, event)) !== 'again' || !retryTime.hasRoomFor(pauseMs))
+    // The next attempt skips the finished items, but may fail as slowly as this one.
+    const neededMs = pauseMs + retryTime.nowMs - this.#progressMs;
+    if ((await retry.verdict(cause.error, attempt, event)) !== 'again' || !retryTime.hasRoomFor(neededMs))
       return failure;
     const what = `the schedule ${JSON.stringify(name)} has failed in attempt ${attempt}, and waits for a retry`;
     warnOfError(what, cause.error, event);
@@ -147,6 +152,7 @@ export class Steps {
       throw error;
     } finally {
       this.#active = undefined;
+      this.#progressMs = this.#run.retryTime.nowMs;
       book.add(id, batch, failure);
     }
   }

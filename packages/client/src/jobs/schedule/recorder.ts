@@ -268,6 +268,7 @@ export class Recorder {
       next,
       isRepeat: true,
       isRunNow: true,
+      isOlder,
       onStep: isOlder ? () => {} : this.#onStep,
     };
     const result = await runFunction(this.#schedule, this.lock, facts);
@@ -323,7 +324,10 @@ export class Recorder {
   async #listAsUnfinished(tick: number, next: number, result: RunResult | undefined): Promise<void> {
     if (!this.lock.held) return;
     const error = result === undefined ? { name: null, code: null } : errorOfRun(result);
-    await writeUnfinished(this.#schedule, { tick, next, run: this.lock.token, error, steps: result?.steps ?? [] });
+    const steps = result?.steps ?? [];
+    const isBatch = steps.length > 0 || this.#note.each !== undefined;
+    const facts = { tick, next, run: this.lock.token, error, steps, isBatch, hasFailedBefore: this.#isRunNow };
+    await writeUnfinished(this.#schedule, facts);
   }
 
   /** Reports each tick that falls due during a run, and keeps the schedule listed. Returns a function that ends both. */

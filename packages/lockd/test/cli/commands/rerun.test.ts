@@ -13,7 +13,7 @@ const RERUN = ['schedules', 'rerun', 'billing/invoices'];
 test('an operator finds the failed items and finishes them, under an access file with one prefix', async () => {
   vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const accessFile = join(directory(), 'access.json');
-  writeFileSync(accessFile, accessText({ see: { see: 'billing/' }, use: { use: 'billing/' } }));
+  writeFileSync(accessFile, accessText({ see: { see: 'billing/' }, use: { see: '', use: 'billing/' } }));
   const cluster = await TestNodes.start(1, { accessFile, clientToken: 'root' }, { clock: realClock });
   onTestFinished(() => cluster.stop());
   const { clientUrl } = await cluster.leader();

@@ -48,7 +48,8 @@ export class Boards {
   /** The board is under the client's `prefix`, or else under the one that its credential has for the schedule. */
   #nameLengthOf(schedule: string): number {
     const { prefix, connector } = this.#core;
-    const allowed = connector.link?.welcome?.credential?.prefixes.map(originalName) ?? [''];
+    const { prefixes = [''], usePrefixes = prefixes } = connector.link?.welcome?.credential ?? {};
+    const allowed = usePrefixes.map(originalName);
     const granted = allowed.find((each) => schedule.startsWith(each)) ?? schedule;
     return schedule.length - Math.max(prefix.length, granted.length);
   }
