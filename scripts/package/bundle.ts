@@ -58,6 +58,10 @@ export async function bundle(
     format: 'esm',
     splitting: true,
   } satisfies BuildOptions;
+  const ownProcess = [
+    importedBuiltins(/^node:(child_process|console|crypto|dns|fs|http|net|url|v8|zlib)$/),
+    ...forNode.plugins,
+  ];
   const results = await Promise.all([
     build({
       ...asModules,
@@ -74,10 +78,17 @@ export async function bundle(
         ...asModules,
         entryPoints: { [`${name}-${buildId}`]: file },
         chunkNames: `${name}-[hash]-${buildId}`,
-        plugins: [
-          importedBuiltins(/^node:(child_process|console|crypto|dns|fs|http|net|url|v8|zlib)$/),
-          ...forNode.plugins,
-        ],
+        plugins: ownProcess,
+      }),
+    ),
+    // The command shares no class with an application. Alone, each of its subcommands loads only what it needs.
+    ...[description.command ?? []].flat().map((file) =>
+      build({
+        ...asModules,
+        entryPoints: { main: file },
+        define: { ...define, LOCKD_HAS_CHUNKS: 'true' },
+        chunkNames: `main-[hash]-${buildId}`,
+        plugins: ownProcess,
       }),
     ),
     // The CommonJS bundle is a single file, so that each module exists only once. Each entry point runs when it is
@@ -156,7 +167,7 @@ export async function bundleCommand(folder: string): Promise<void> {
     name: 'bundled-main',
     setup: (bundler) =>
       bundler.onResolve({ filter: /^\.\./ }, ({ path }) => {
-        if (path !== '../src/cli/process.ts') throw new Error(`the package has no ${path}`);
+        if (path !== '../src/cli/entry.ts') throw new Error(`the package has no ${path}`);
         return { path: '../dist/esm/main.js', external: true };
       }),
   };

@@ -15,6 +15,8 @@ export interface PublicPackage {
   readonly modules?: Readonly<Record<string, string>>;
   /** Files that are started, and not imported. */
   readonly programs: Readonly<Record<string, string>>;
+  /** The file that `bin/lockd.js` imports. */
+  readonly command?: string;
   /** Files that worker threads start. */
   readonly threads?: Readonly<Record<string, string>>;
   /** The entry points that browsers can load. */
@@ -31,7 +33,8 @@ export const publicPackages: readonly [PublicPackage, ...PublicPackage[]] = [
     folder: '.',
     sources: 'packages/lockd',
     modules: { index: 'packages/lockd/src/package-index.ts' },
-    programs: { main: 'packages/lockd/src/cli/process.ts', level },
+    programs: { level },
+    command: 'packages/lockd/src/cli/entry.ts',
     threads: { 'server-worker': 'packages/lockd/src/embed/thread-bridge/server-worker.ts' },
     inBrowsers: ['client'],
     forFrameworks: ['fastify', 'nestjs', 'shutdown'],

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { neighbouringPorts } from '@lockd/testkit';
 import { describe, expect, test } from 'vitest';
-import { cacheDirectoryIn } from '../../../src/embed/thread-bridge/compile-cache.ts';
+import { cacheDirectoryIn } from '../../../src/support/compile-cache.ts';
 import { PACKAGE } from '../../support/embedded.ts';
 import { temporaryDirectory } from '../helpers.ts';
 
