@@ -56,8 +56,8 @@ export class DeadlineHeap<Entry extends HeapEntry = Deadline> {
     item.heapIndex = -1;
     const last = this.#items.pop();
     if (last === undefined || last === item) return;
-    const parent = this.#items[(index - 1) >> 1];
-    if (index > 0 && parent !== undefined && parent.dueMs > last.dueMs) this.#up(last, index);
+    // Reading outside an array is slow, so this and `#down` check the index first.
+    if (index > 0 && (this.#items[(index - 1) >> 1] as Entry).dueMs > last.dueMs) this.#up(last, index);
     else this.#down(last, index);
   }
 
@@ -100,8 +100,8 @@ export class DeadlineHeap<Entry extends HeapEntry = Deadline> {
       let childIndex = index * 2 + 1;
       if (childIndex >= length) break;
       let child = items[childIndex] as Entry;
-      const right = items[childIndex + 1];
-      if (right !== undefined && right.dueMs < child.dueMs) {
+      const right = childIndex + 1 < length ? (items[childIndex + 1] as Entry) : child;
+      if (right.dueMs < child.dueMs) {
         child = right;
         childIndex++;
       }

@@ -1,9 +1,11 @@
 import { isOfClose, type LockLost, lossAmongCauses } from '../../errors/errors.ts';
 import { errorText, shortList } from '../../errors/warnings.ts';
+import { ChurnMap } from '../../session/churn-map.ts';
 import type { WarningClock } from '../../warnings/warn.ts';
 import { warn } from '../../warnings/warn.ts';
 import type { WarningCode } from '../../warnings/warning-codes.ts';
 import type { HeldLock } from '../held-lock.ts';
+import type { Job } from '../section.ts';
 
 export const CRON_JOB_CURE =
   'A `cronJob` runs again only if another instance is still waiting in the same call, so use `schedule` for a job that outlasts `drain`';
@@ -11,7 +13,7 @@ const DRAIN_CURE = 'Give close() a `drain` that covers it';
 
 /** One run of a job. The `key` of a tick is its time. */
 export interface JobRun {
-  readonly call: 'once' | 'cronJob' | 'schedule' | 'each';
+  readonly call: Job['call'];
   readonly key: string;
 }
 
@@ -29,9 +31,9 @@ interface RunningJob {
 export class JobResults {
   readonly #clock: WarningClock;
   /** The jobs whose function has ended, until the cluster confirms their record. `close()` reports the rest. */
-  readonly #unrecorded = new Map<HeldLock, JobRun>();
+  readonly #unrecorded = new ChurnMap<HeldLock, JobRun>();
   /** The running jobs that no warning has named. */
-  readonly #running = new Map<HeldLock, RunningJob>();
+  readonly #running = new ChurnMap<HeldLock, RunningJob>();
   #stage: 'open' | 'closing' | 'closed' = 'open';
   #isForced = false;
   #hasWarned = false;
@@ -111,7 +113,7 @@ export class JobResults {
   }
 
   has(lock: HeldLock): boolean {
-    return this.#unrecorded.has(lock);
+    return this.#unrecorded.get(lock) !== undefined;
   }
 
   recorded(lock: HeldLock): void {
@@ -136,7 +138,7 @@ export class JobResults {
   report(): void {
     this.#stage = 'closed';
     if (this.#unrecorded.size === 0) return;
-    const jobs = shortList([...this.#unrecorded].map(([lock, run]) => labelOf(lock, run)));
+    const jobs = shortList([...this.#unrecorded.entries()].map(([lock, run]) => labelOf(lock, run)));
     this.#warn(
       'LOCKD_RESULT_UNRECORDED',
       `close() ended before the cluster confirmed the result of ${jobs}. The function has run, but the job may run again. Make it safe to repeat, give close() a \`drain\` that covers it, and stop instances one at a time, so that the cluster keeps its quorum`,

@@ -5,6 +5,7 @@ import { uncertain } from '../../errors/outcome.ts';
 import type { Hold } from '../../locks/hold.ts';
 import { HeldLock, type LockBody } from '../held-lock.ts';
 import type { HoldingContext } from '../holding.ts';
+import type { Job } from '../section.ts';
 import { JobGate } from './job-gate.ts';
 import type { JobResults, JobRun } from './job-results.ts';
 import { Leftovers } from './leftovers.ts';
@@ -21,20 +22,6 @@ interface Sections {
 }
 
 type Acquire<Other> = (signal: AbortSignal | undefined, isAdmitted?: true) => Promise<HeldLock | Other>;
-
-/** A running callback of `once`, `cronJob`, `schedule` or `each`. */
-interface Job {
-  readonly call: JobRun['call'];
-  /** The job's sequence number within its client, starting at 1. */
-  readonly number: number;
-  /**
-   * The locks that the job depends on: its own, nested ones, and those whose signal it has read. Locks that have ended
-   * are pruned.
-   */
-  readonly holds: Set<Hold>;
-  pruneSize: number;
-  hasEndedWatch: boolean;
-}
 
 /** The jobs under the term of an election or of a spread's item. Without async context tracking, all terms of a client share one. */
 class Term {
@@ -85,8 +72,7 @@ class Term {
   }
 }
 
-// These maps are shared by all clients, because a job may use locks of several clients.
-const jobsByLock = new WeakMap<HeldLock, Job>();
+/** Shared by all clients, because a job may use locks of several clients. */
 const termsByLock = new WeakMap<HeldLock, Term>();
 
 /**
@@ -189,7 +175,7 @@ export class JobTracker {
       throw earlier;
     }
     const gates = this.#gatesOf(this.#termsOf(enclosing));
-    jobsByLock.set(lock, job);
+    section.job = job;
     section.beginJob();
     for (const gate of gates) gate.started(lock, outer);
     this.results.started(lock, run, () => this.#interruption(job, own, outer) !== undefined);
@@ -211,22 +197,25 @@ export class JobTracker {
     } finally {
       section.work = 'ended';
       this.results.ended(lock);
-      jobsByLock.delete(lock);
+      section.job = undefined;
       for (const gate of gates) gate.ended(lock);
     }
   }
 
   /** Whether the function of a `cronJob` is running under this lock. */
   isCronJob(lock: HeldLock): boolean {
-    return jobsByLock.get(lock)?.call === 'cronJob';
+    return HeldLock.sectionOf(lock).job?.call === 'cronJob';
   }
 
   #interruption(job: Job, own: Hold, outer: readonly Hold[]): LockLost | undefined {
-    const isClosed = [...job.holds, ...outer].some((hold) => hold.isInterrupted);
-    if (isClosed || job.hasEndedWatch || job.number <= this.#interruptedCount) return own.closedLoss();
-    const followed = outer.filter((hold) => hold.isSignalGiven);
+    if (job.hasEndedWatch || job.number <= this.#interruptedCount) return own.closedLoss();
+    // A signal that nobody has read interrupts nothing.
+    const given = [...job.holds, ...outer].filter(isSignalGiven);
+    if (given.length === 0) return undefined;
+    if (given.some((hold) => hold.isInterrupted)) return own.closedLoss();
+    const followed = outer.filter(isSignalGiven);
     const losses = followed.flatMap((hold) => hold.loss() ?? hold.reassignment ?? hold.resignation ?? []);
-    return losses[0] ?? [...job.holds, ...outer].find(isStoppedByOverrun)?.overrunLoss;
+    return losses[0] ?? given.find(isStoppedByOverrun)?.overrunLoss;
   }
 
   /**
@@ -297,7 +286,7 @@ export class JobTracker {
 
   /** Returns whether the abort must wait for jobs that began during the drain. The last one to end calls `onIdle`. */
   beginOvertime(onIdle: () => void): boolean {
-    return this.#gate?.close(onIdle, (outer) => outer.some((hold) => hold.isSignalGiven)) === true;
+    return this.#gate?.close(onIdle, (outer) => outer.some(isSignalGiven)) === true;
   }
 
   /** Called just before `close()` aborts all signals. */
@@ -337,6 +326,10 @@ async function waitIn<Result>(
   }
 }
 
+function isSignalGiven(hold: Hold): boolean {
+  return hold.isSignalGiven;
+}
+
 /** Whether the application has read the signal of a tick or of its re-entry, and the tick's `maxHold` has aborted it. */
 function isStoppedByOverrun(hold: Hold): boolean {
   return hold.isSignalGiven && hold.overrunLoss !== undefined;
@@ -353,11 +346,13 @@ export function assertHeldAfterWork(lock: HeldLock): void {
 
 /** Returns the holds of these locks, and of the locks that they have re-entered. */
 function holdsOf(locks: readonly HeldLock[]): readonly Hold[] {
-  return locks.map(HeldLock.holdOf).flatMap((hold) => [hold, hold.root]);
+  const holds: Hold[] = [];
+  for (const lock of locks) holds.push(HeldLock.holdOf(lock), HeldLock.holdOf(lock).root);
+  return holds;
 }
 
 function jobsOf(locks: readonly HeldLock[]): readonly Job[] {
-  return locks.flatMap((lock) => jobsByLock.get(lock) ?? []);
+  return locks.flatMap((lock) => HeldLock.sectionOf(lock).job ?? []);
 }
 
 function gateOf({ gate }: Term): JobGate {

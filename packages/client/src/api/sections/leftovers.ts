@@ -55,7 +55,11 @@ export class Leftovers {
   }
 
   /** Calls `call`, which makes one call of `once`, of `cronJob`, or for an item of `each`. */
-  async whilePending<Value>(call: () => Promise<Value>): Promise<Value> {
+  whilePending<Value>(call: () => Promise<Value>): Promise<Value> {
+    return this.#holding.isKnown && this.#holding.isEmpty ? call() : this.#counted(call);
+  }
+
+  async #counted<Value>(call: () => Promise<Value>): Promise<Value> {
     const around = this.#holding.enclosing().map((lock) => {
       const hold = HeldLock.holdOf(lock);
       const inner = innerJobs.get(hold) ?? { count: 0, hold };
