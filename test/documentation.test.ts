@@ -52,6 +52,7 @@ describe('CLI flags in the manual', () => {
     '--signal',
     '--system',
     '--tag',
+    '--test',
     '--user',
     '--user-group',
     '--watch',

@@ -32,7 +32,9 @@ const IDEMPOTENCY_KEY: PropertyDescriptor = {
   enumerable: true,
   configurable: true,
   get(this: HeldLock) {
-    return HeldLock.sectionOf(this).idempotencyKey?.();
+    const section = HeldLock.sectionOf(this);
+    if (typeof section.jobKey === 'object') section.jobKey = idempotencyKeyOf(...section.jobKey);
+    return section.jobKey;
   },
 };
 
@@ -82,8 +84,7 @@ async function runJob<Value>(
   if (lock === 'skipped') return { ran: false, skipped: true };
   // Once the cluster has recorded the job as done, `once` resolves even if the lock is lost right afterwards.
   const value = await sections.within(lock, async () => {
-    HeldLock.sectionOf(lock).idempotencyKey = () =>
-      idempotencyKey ?? idempotencyKeyOf(`${core.prefix}${name}`, givenKey);
+    HeldLock.sectionOf(lock).jobKey = idempotencyKey ?? [`${core.prefix}${name}`, givenKey];
     Object.defineProperty(lock, 'idempotencyKey', IDEMPOTENCY_KEY);
     const tick = call === 'cronJob' ? tickTimeOf(key) : undefined;
     const outlasting = tick === undefined ? undefined : timeToOutlast(parts, name, tick);

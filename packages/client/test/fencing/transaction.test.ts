@@ -570,7 +570,7 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
           await query(end);
           throw Object.assign(new Error('the standby has ended its half'), { code: '25P03' });
         };
-        const spy = vi.spyOn(own, 'query').mockImplementation(asRouter as never);
+        const spy = vi.spyOn(own, 'query').mockImplementation(asRouter);
         vi.spyOn(pool as pg.Pool, 'connect').mockImplementationOnce((async () => own) as never);
         expect([await run((db) => db.query(add(1))).catch(isRetryable), await sales()]).toEqual(expected);
       },
