@@ -566,11 +566,11 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
         const query = own.query.bind(own) as (...args: unknown[]) => Promise<unknown>;
         const asRouter = async (...args: unknown[]) => {
           if (args[0] !== 'COMMIT') return query(...args);
-          spy.mockRestore();
+          Reflect.deleteProperty(own, 'query');
           await query(end);
           throw Object.assign(new Error('the standby has ended its half'), { code: '25P03' });
         };
-        const spy = vi.spyOn(own, 'query').mockImplementation(asRouter);
+        Object.assign(own, { query: asRouter });
         vi.spyOn(pool as pg.Pool, 'connect').mockImplementationOnce((async () => own) as never);
         expect([await run((db) => db.query(add(1))).catch(isRetryable), await sales()]).toEqual(expected);
       },
