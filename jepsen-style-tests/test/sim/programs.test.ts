@@ -264,7 +264,9 @@ describe('a call of each', () => {
       'one item, one idempotency key',
       retry,
       (each, name, list, options, body) =>
-        each(name, list, options, (item, lock) => body(item, Object.assign(lock, { idempotencyKey: `${++count}` }))),
+        each(name, list, options, (item, lock) =>
+          body(item, Object.defineProperty(lock, 'idempotencyKey', { value: `${++count}` })),
+        ),
     ],
     [
       'makes one attempt too many',

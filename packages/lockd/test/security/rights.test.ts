@@ -316,8 +316,8 @@ describe('a lock of the Redis adapter', () => {
         { value: null },
       ]);
       expect(sibling.result('redis-get', NAME)).toMatchObject({ value: 'secret' });
-      expect(sibling.operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
-      expect(b.operate('redis-delete', [FREE, NAME])?.at(-1)).toEqual({ count: 1 });
+      expect(sibling.operate('redis-delete', [NAME])?.[3]).toEqual({ count: 1 });
+      expect(b.operate('redis-delete', [FREE, NAME])?.[3]).toEqual({ count: 1 });
       expect(deletions(fixture)).toEqual([]);
     },
   );
@@ -335,7 +335,7 @@ describe('a lock of the Redis adapter', () => {
     (who) => {
       const fixture = new AccessFixture(SHARING);
       fixture.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
-      expect(fixture.client(who, 'n2').operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
+      expect(fixture.client(who, 'n2').operate('redis-delete', [NAME])?.[3]).toEqual({ count: 1 });
       expect(deletions(fixture)).toEqual([
         expect.stringMatching(/of another credential lock=a\/lock .*address=10.0.0.9/),
       ]);
@@ -346,8 +346,8 @@ describe('a lock of the Redis adapter', () => {
     const fixture = new AccessFixture(SHARING);
     const b = fixture.client('b');
     fixture.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
-    expect(b.operate('redis-extend', [NAME], 'secret', null, 5000)?.at(-1)).toEqual({ count: 1 });
-    expect(b.operate('redis-release', [NAME], 'secret')?.at(-1)).toEqual({ count: 1 });
+    expect(b.operate('redis-extend', [NAME], 'secret', null, 5000)?.[3]).toEqual({ count: 1 });
+    expect(b.operate('redis-release', [NAME], 'secret')?.[3]).toEqual({ count: 1 });
   });
 });
 

@@ -482,7 +482,7 @@ test('the recipe for a lost lock repeats finished work with the same idempotency
 
 async function orderRecipe(cluster: TestCluster) {
   let count = 0;
-  const globals = { db: database(cluster), createOrder: () => `order ${++count}`, isDeepStrictEqual };
+  const globals = { db: database(cluster), createOrder: () => `order ${++count}`, isDeepStrictEqual, JSON };
   return (locks: LockClient, args: string, body: object = { item: 'book', count: 1 }) =>
     run('placeOrder', { locks, body, ...globals }, `placeOrder(${args}, body)`);
 }

@@ -341,7 +341,7 @@ describe('the arguments of schedule()', () => {
     [['job', DAILY, 'Europe/Berlin', fn], /options must be an object, such as \{ timeZone/],
     [['job', DAILY, { timezone: 'UTC' }, fn], /did you mean `timeZone`/],
     [['job', DAILY, { tz: 'UTC' }, fn], /did you mean `timeZone`/],
-    [['job', DAILY, { retries: 3 }, fn], /the options are timeZone, catchUp, onError/],
+    [['job', DAILY, { retries: 3 }, fn], /did you mean `retry`/],
     [['job', DAILY, { timeZone: 2 }, fn], /`timeZone` must be a name/],
     [['job', DAILY, { timeZone: 'Berlin' }, fn], /not a known time zone/],
     [['job', DAILY, { catchUp: true }, fn], /`catchUp` must be a number of milliseconds, or a string/],

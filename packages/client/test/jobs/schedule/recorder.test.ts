@@ -249,7 +249,10 @@ describe('the notes', () => {
     const { world, schedule, notes, errors } = await setUp();
     schedule(DAILY, vi.fn<() => Promise<void>>().mockRejectedValue(thrown));
     await world.advance(1100);
-    expect([(await notes())[0]?.key.match(/failing=\S+(.*) pattern=21/)?.[1], errors.length]).toEqual([fields, 1]);
+    expect([(await notes())[0]?.key.match(/failing=\S+(.*) nameLength=3 pattern=21/)?.[1], errors.length]).toEqual([
+      fields,
+      1,
+    ]);
   });
 
   test('keep the last success through failures, and the error until a run ends or runNow() succeeds', async () => {
