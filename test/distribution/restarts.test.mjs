@@ -1,5 +1,5 @@
 // Restarts Express, Hono and Next.js applications with `lockd/shutdown` under keep-alive traffic and during a batch.
-// Each commit runs one form of each application. FULL_TESTS=1 runs each as ESM and CommonJS.
+// Each commit runs one form of each application. FULL_TESTS=1 adds the other forms.
 
 import { once } from 'node:events';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -90,11 +90,11 @@ describe('with the handler of the guide', () => {
   }
 
   const everyCommit = [
-    ['Express', 'ESM'],
-    ['Hono', 'CommonJS'],
+    ['Express', 'CommonJS'],
+    // Hono has only ES modules.
+    ['Hono', 'ESM'],
   ];
-  const all = ['Express', 'Hono'].flatMap((framework) => Object.keys(FLAGS).map((format) => [framework, format]));
-  test.each(IS_FULL ? all : everyCommit)(
+  test.each(IS_FULL ? [...everyCommit, ['Express', 'ESM']] : everyCommit)(
     'three restarts of %s as %s fail no request, and cut no item',
     async (framework, format) => {
       const args = [...FLAGS[format], add(guideProgram(framework, format))];

@@ -75,10 +75,10 @@ describe('the README and the guides, as written', () => {
       const home = mkdtempSync(join(tmpdir(), 'lockd-laptop-'));
       const first = await reservePorts(103);
       const ports = [first, first + 1, first + 2];
-      const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
+      const file = join(ROOT, `packages/lockd/try-${process.pid}.mts`);
       writeFileSync(
         file,
-        block(readPage('docs/start/tutorial.md'), 'js', 'autoInit')
+        block(readPage('docs/start/tutorial.md'), 'ts', 'autoInit')
           .replace('({ scheduledAt }) => {', '({ scheduledAt, token }) => { console.log(token)')
           .replace('*/5', '*/2'),
       );

@@ -18,7 +18,7 @@ test('simulated restores from backup never lower a fencing token or give a lock 
 }, 240_000);
 
 test('a simulated operator who chooses among several survivors passes over a longer log, and loses no committed entry', async () => {
-  const result = await restores(5);
+  const result = await restores(14);
   expect(result.failure).toBeUndefined();
   expect(result.counts['longer log passed over']).toBeGreaterThanOrEqual(1);
 }, 240_000);

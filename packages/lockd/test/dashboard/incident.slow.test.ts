@@ -102,7 +102,12 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of a follower after an incident',
     const { page, screenshot } = await browser.open(follower, { view: 'schedules' });
     await expect
       .poll(() => page.locator('.last-error').allTextContents())
-      .toEqual(['Error', 'an error'].map((error) => `${error} · reported to onError, or as a warning`));
+      .toEqual(
+        ['Error', 'an error'].flatMap((error) => [
+          '1 unfinished tick',
+          `${error} · reported to onError, or as a warning`,
+        ]),
+      );
     await screenshot('schedules-errors');
     await page.getByRole('link', { name: 'string' }).click();
     await page.getByText(/threw an error on .* has reported the error to onError/).waitFor();
