@@ -18,6 +18,7 @@ export interface LimiterOptions {
 interface Figures {
   readonly usePercent: number;
   readonly mostInPeriod: number;
+  readonly freshCallMs: number;
   readonly callMs: number;
   readonly pauseMs: number;
 }
@@ -27,6 +28,7 @@ type Target = Omit<WorkerSettings, 'name' | 'quota'>;
 const QUOTA: Quota = { concurrency: 5, rate: 40, perMs: 1000, maxHoldMs: 3000 };
 /** No call of the measurement of time waits for this one. */
 const AMPLE: Quota = { ...QUOTA, rate: 1000 };
+const WARM_UP_MS = 6000;
 const CANDIDATES: readonly (readonly [name: string, system: LockSystem, kind: Target['kind']])[] = [
   ['lockd, 3 nodes', lockdSystem({ nodes: 3 }), 'lockd'],
   ['Bottleneck with a reservoir, Redis with its defaults', defaultRedisSystem, 'reservoir'],
@@ -46,7 +48,7 @@ export async function runLimiter(context: Context, { repeats, seconds }: Limiter
         context.log(`round ${round} of ${repeats}: ${name} …`);
         const target = { kind, endpoints: running[at]?.driver.endpoints ?? [] };
         const backlog = await measureBacklog(target, 1000 * seconds);
-        rounds[at]?.push({ ...backlog, callMs: await measureCall(target), pauseMs: await measureCrash(target) });
+        rounds[at]?.push({ ...backlog, ...(await measureCall(target)), pauseMs: await measureCrash(target) });
       }
   } finally {
     await stopSystems(running);
@@ -58,6 +60,7 @@ export async function runLimiter(context: Context, { repeats, seconds }: Limiter
       formatNumber(median(all('usePercent'))),
       formatCount(Math.max(0, Math.max(...all('mostInPeriod')) - QUOTA.rate)),
       formatNumber(median(all('callMs'))),
+      formatNumber(median(all('freshCallMs'))),
       formatNumber(median(all('pauseMs')) / 1000),
     ];
   });
@@ -65,10 +68,17 @@ export async function runLimiter(context: Context, { repeats, seconds }: Limiter
     `Three processes share a limit of ${QUOTA.concurrency} calls at once and ${QUOTA.rate} a second, with a \`maxHold\` or \`expiration\` of ${QUOTA.maxHoldMs / 1000} s. Medians of ${repeats} rounds, and the largest excess.`,
     `For the use and the excess, 30 callers keep a backlog for ${seconds} s. It begins in the middle of a period, and each function takes 20 ms. The excess is the number of starts above the rate, in the worst period of one second.`,
     'On Redis, Bottleneck refills a reservoir and frees expired permits at a call or at its heartbeat, which comes every 5 s by default. The quick one comes every 250 ms.',
-    'The time is that of a whole call of an empty function, with one caller in each process, and a rate that it does not reach.',
+    `The time is that of a whole call of an empty function, with one caller in each process, and a rate that it does not reach. It is measured in the first 2 s of the processes, and again after ${WARM_UP_MS / 1000} s of constant calls.`,
     'For the pause, one process is killed while it has all permits. It is the time from the kill to the next start in another process.',
   ];
-  const columns = ['', 'use of the rate, %', 'excess in a period', 'time of a call, ms', 'pause after a crash, s'];
+  const columns = [
+    '',
+    'use of the rate, %',
+    'excess in a period',
+    'time of a call, ms',
+    'in a fresh process, ms',
+    'pause after a crash, s',
+  ];
   return {
     title: 'A limiter beside Bottleneck',
     systems: running.map(({ version }, at) => {
@@ -102,12 +112,16 @@ function measureBacklog(target: Target, forMs: number): Promise<Pick<Figures, 'u
   });
 }
 
-function measureCall(target: Target): Promise<number> {
+function measureCall(target: Target): Promise<Pick<Figures, 'freshCallMs' | 'callMs'>> {
   return Worker.withThree(settingsOf(target, AMPLE), async (workers) => {
-    const untilMs = nowMs() + 3000;
-    await Promise.all(workers.map((worker) => worker.run({ callers: 1, takesMs: 0, restMs: 20, untilMs })));
-    // The first half warms the process up.
-    return median(workers.flatMap(({ callsMs }) => callsMs.slice(callsMs.length / 2)));
+    const medianMs = async (restMs: number, forMs: number): Promise<number> => {
+      const untilMs = nowMs() + forMs;
+      await Promise.all(workers.map((worker) => worker.run({ callers: 1, takesMs: 0, restMs, untilMs })));
+      return median(workers.flatMap(({ callsMs }) => callsMs.splice(0)));
+    };
+    const freshCallMs = await medianMs(20, 2000);
+    await medianMs(0, WARM_UP_MS);
+    return { freshCallMs, callMs: await medianMs(20, 2000) };
   });
 }
 
