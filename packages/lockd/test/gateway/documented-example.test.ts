@@ -47,7 +47,7 @@ test('a node answers the example conversation in packages/client/PROTOCOL.md as 
       const answer = await client?.next(message[0] as 'ok');
       if (message[0] === 'opened') session = answer?.[2] as number;
       // Log indexes and session IDs differ between runs.
-      const shape = (value: unknown): string => JSON.stringify(value).replaceAll(/\b(9\d|100|\d{16})\b/g, 'index');
+      const shape = (value: unknown): string => JSON.stringify(value).replaceAll(/\b9\d\b|\b\d{16}\b/g, 'index');
       expect(shape(answer)).toBe(shape(message));
     }
   }

@@ -1,4 +1,4 @@
-import { connect, type LockClient } from '@lockd/client';
+import { connect, type HeldLock, type LockClient } from '@lockd/client';
 import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { newDisk, SimulatedProcess } from '@lockd/raft/testing';
 import { beforeEach, expect, test } from 'vitest';
@@ -67,15 +67,23 @@ test.for([
   },
 );
 
-test.each(['ran', 'was told of'])('a client that %s a job refuses a snapshot from during that job', async (role) => {
-  const [client, other] = [await newClient('old'), await newClient('other')];
-  const copy = newDisk(hosts.time, hosts.chance, () => 0, node.disk.identity);
-  const runner = role === 'ran' ? client : other;
-  await settled(runner.once('payout', { key: 'December', keep: '60d' }, () => copy.copyFrom(node.disk)));
-  if (runner === other) expect(await pay(client)).toBe(0);
-  await restart(() => copy);
-  await expect(pay(client)).rejects.toThrow('which this client has seen');
-});
+test.each(['ran', 're-entered', 'was told of'])(
+  'a client that %s a job refuses a snapshot from during that job',
+  async (role) => {
+    const [client, other] = [await newClient('old'), await newClient('other')];
+    const copy = newDisk(hosts.time, hosts.chance, () => 0, node.disk.identity);
+    const runner = role === 'was told of' ? other : client;
+    // The record of a job whose lock was re-entered releases nothing.
+    const job = async (lock: HeldLock) => {
+      if (role === 're-entered') await runner.withLock('payout', { reentrant: lock }, () => {});
+      copy.copyFrom(node.disk);
+    };
+    await settled(runner.once('payout', { key: 'December', keep: '60d' }, job));
+    if (runner === other) expect(await pay(client)).toBe(0);
+    await restart(() => copy);
+    await expect(pay(client)).rejects.toThrow('which this client has seen');
+  },
+);
 
 test.each(['a restart', 'a move'])('after %s, a client keeps its lock, and skips the job', async (how) => {
   const client = await newClient('old');
