@@ -67,6 +67,18 @@ test('a rerun that fails is an outcome and a warning, and names the items that a
   expect((await why()).text).toMatch(/1 failed with Error \(code E402\): 2$/);
 });
 
+test('a request whose session is lost before its write is not written with that session’s handle', async () => {
+  const { cluster, b, lag, cutOff, operator } = await failedTick();
+  lag(b, 100);
+  const request = b.rerunSchedule('job').catch((error: unknown) => error);
+  while ((await operator.inspect(`${PREFIX}lockd:rerun-requests`)).holderCount === 0) await cluster.advance(20);
+  await cluster.advance(120);
+  const reconnect = cutOff(b);
+  await cluster.advance('6s');
+  reconnect();
+  expect(await cluster.advanceUntil(request)).toMatchObject({ code: 'LOCKD_LOST' });
+});
+
 describe('after many later ticks have succeeded', () => {
   const later = async () => {
     const scene = await failedTick(MINUTELY);
