@@ -72,7 +72,7 @@ export async function measureOneMachine(
     columns: ['', baseline, 'this checkout', `× ${baseline}`, 'quartiles', 'pairs'],
     rows: Object.entries(rounds.pairs).map(([row, pairs]) => [row, ...pairedCells(pairs)]),
     notes: [
-      `Medians. The builds take turns, in ${plan.passes} passes with new processes. A ratio is the median of the ratios within each pair, and half of those lie between the quartiles. A directory's first start is not measured, nor are a host's first ${formatCount(plan.warmUpCalls)} calls. The compile cache exists from Node.js 22, and is empty in a new container.`,
+      `Medians. The builds take turns, in ${plan.passes} passes with new processes. A ratio is the median of the ratios within each pair, and half of those lie between the quartiles. A directory's first start is not measured, nor are a host's first ${formatCount(plan.warmUpCalls)} calls. The compile cache is empty in a new container.`,
     ],
   };
   return { table, pairs: rounds.pairs };

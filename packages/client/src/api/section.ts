@@ -33,8 +33,6 @@ export class Section {
   jobNumber = 0;
   /** Set while the function of a job runs. */
   job: Job | undefined;
-  /** A job's `idempotencyKey`, or until its first read, what it is derived from. */
-  jobKey: string | readonly [name: string, key: string] | undefined;
 
   beginJob(): void {
     this.jobNumber = ++jobCount;

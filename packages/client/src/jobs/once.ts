@@ -27,17 +27,6 @@ interface JobExtras {
   readonly idempotencyKey?: string;
 }
 
-/** Hashing takes a tenth of a job's time, so it waits for a read. A getter of the class would be lost in `{ ...lock }`. */
-const IDEMPOTENCY_KEY: PropertyDescriptor = {
-  enumerable: true,
-  configurable: true,
-  get(this: HeldLock) {
-    const section = HeldLock.sectionOf(this);
-    if (typeof section.jobKey === 'object') section.jobKey = idempotencyKeyOf(...section.jobKey);
-    return section.jobKey;
-  },
-};
-
 export function runOnce<Value>(...args: Parameters<typeof runJob<Value>>): Promise<OnceResult<Value>> {
   return args[0].sections.jobs.leftovers.whilePending(() => runJob(...args));
 }
@@ -84,8 +73,8 @@ async function runJob<Value>(
   if (lock === 'skipped') return { ran: false, skipped: true };
   // Once the cluster has recorded the job as done, `once` resolves even if the lock is lost right afterwards.
   const value = await sections.within(lock, async () => {
-    HeldLock.sectionOf(lock).jobKey = idempotencyKey ?? [`${core.prefix}${name}`, givenKey];
-    Object.defineProperty(lock, 'idempotencyKey', IDEMPOTENCY_KEY);
+    // A getter would be lost in `{ ...lock }`, or fail behind a proxy.
+    Object.assign(lock, { idempotencyKey: idempotencyKey ?? idempotencyKeyOf(`${core.prefix}${name}`, givenKey) });
     const tick = call === 'cronJob' ? tickTimeOf(key) : undefined;
     const outlasting = tick === undefined ? undefined : timeToOutlast(parts, name, tick);
     const result = await jobs.run(run, enclosing, lock, body as LockBody<Value>);
