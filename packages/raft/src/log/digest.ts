@@ -7,8 +7,8 @@ export const DIGEST_BYTES = 8;
 export const NO_DIGEST: Uint8Array = new Uint8Array(DIGEST_BYTES);
 
 /**
- * The first 8 bytes of SHA-1. It detects corruption and misplaced records, not tampering. Measured on Node 20: 0.6 µs,
- * plus 0.6 µs per KiB. CRC-32 is cheaper below 1 KiB, but 32 bits are too few for a chain of a million blocks. A 64-bit
+ * The first 8 bytes of SHA-1. It detects corruption and misplaced records, not tampering. CRC-32 is
+ * cheaper for small blocks, but 32 bits are too few for a chain of a million blocks. A 64-bit
  * CRC or xxHash would be a dependency, or slower in JavaScript.
  */
 export function digestOf(bytes: Uint8Array): Buffer {

@@ -497,7 +497,9 @@ export class Observer implements Witness {
   }
 
   #rootOf({ request, lock }: Grant): Seen | undefined {
-    if (request.options.reentrant === undefined) return undefined;
+    // The next attempt of a scheduled function gets the same lock object.
+    if (request.options.reentrant === undefined)
+      return lock && this.#seen.values().find((each) => each.grant.lock === lock);
     const outer = request.enclosing.find(
       (each) =>
         each.lock?.session === lock?.session &&
