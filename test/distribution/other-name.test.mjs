@@ -24,7 +24,7 @@ const archiveOf = (prefix) => join(work, 'repository/dist', `${prefix}-${VERSION
 beforeAll(async () => {
   work = mkdtempSync(join(tmpdir(), 'lockd-other-name-'));
   tools = write(work, 'tools', EMPTY_PROJECT);
-  await Promise.all([packCopy(), execute('npm', ['install', '--no-audit', 'webpack@5', 'webpack-cli@6'], tools)]);
+  await Promise.all([packCopy(), execute('npm', ['install', '--no-audit', 'webpack@5', 'webpack-cli@8'], tools)]);
 });
 afterAll(() => rmSync(work, { recursive: true, force: true }));
 
