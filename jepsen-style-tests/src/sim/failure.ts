@@ -50,7 +50,9 @@ const EXPECTED_WARNINGS: readonly (string | undefined)[] = [
 /** Keeps the warnings that injected faults and random programs are meant to cause from burying a failure. */
 export function hideWarningsOfFaults(): void {
   process.removeAllListeners('warning').on('warning', ({ code, message }: NodeJS.ErrnoException) => {
-    const isOfJob = code === 'LOCKD_UNHANDLED_ERROR' && /^(?:"\S+\/each\/|the rerun of |the schedule .* waits for a retry)/.test(message);
+    const isOfJob =
+      code === 'LOCKD_UNHANDLED_ERROR' &&
+      /^(?:"\S+\/each\/|the rerun of |the schedule .* waits for a retry)/.test(message);
     if (!isOfJob && !EXPECTED_WARNINGS.includes(code)) process.stderr.write(`[${code}] ${message}\n`);
   });
 }
