@@ -45,6 +45,8 @@ export class LocalSession implements CommandOwner {
    */
   sentSeq = 0;
   answeredSeq = 0;
+  /** The latest operation that records a job. */
+  completeSeq = 0;
   /**
    * Highest sequence number of an already answered operation that the client has resent, and whose repeated response is
    * still pending. 0 if there is none.

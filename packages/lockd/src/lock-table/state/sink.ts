@@ -81,11 +81,8 @@ export interface TableSink extends Partial<LockObserver> {
   sessionEnding?(session: number): void;
   sessionEnded(session: number, reason: string): void;
 
-  /**
-   * The operation `seq` succeeded, and this is its final response. `value` is null if there is no result. `isRecord` marks
-   * a completion without one.
-   */
-  answered(session: number, seq: number, value: unknown, isRecord?: boolean): void;
+  /** The operation `seq` succeeded, and this is its final response. `value` is null if there is no result. */
+  answered(session: number, seq: number, value: unknown): void;
   /** The operation `seq` was refused and had no effect. */
   refused(session: number, seq: number, code: ErrorCode, message: string, detail: ErrorDetail | null): void;
   /** The request is granted: immediately, after a wait, or in response to a retried acquire. */

@@ -408,9 +408,9 @@ export class TableState {
   /**
    * Answers that the operation succeeded, without a value. Call `touchSession` before this method, `done` and `refuse`.
    */
-  acknowledge(session: Session, seq: number, isRecord = false): void {
+  acknowledge(session: Session, seq: number): void {
     session.answers.set(seq, DONE);
-    this.sink.answered(session.id, seq, null, isRecord);
+    this.sink.answered(session.id, seq, null);
   }
 
   done(session: Session, seq: number, value: unknown): void {
