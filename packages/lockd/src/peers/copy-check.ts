@@ -67,7 +67,7 @@ export class CopyCheck {
       transport.inquire(witness.address, (hello, hasOtherTls) => {
         witness.isAsked = false;
         if (hello !== undefined) witness.state = this.#judge(witness.address, hello);
-        else witness.state = hasOtherTls === true ? this.#judgeStranger(witness.address) : 'silent';
+        else witness.state = hasOtherTls === true ? this.#judgeOtherTls(witness.address) : 'silent';
         if (witness.state === 'objects') this.#quietTicks = 0;
       });
     }
@@ -75,7 +75,7 @@ export class CopyCheck {
   }
 
   /** The original may have another peer secret, as it has if it chose its own after the copy was made. */
-  #judgeStranger(address: string): Witness['state'] {
+  #judgeOtherTls(address: string): Witness['state'] {
     const { self, driver } = this.#dependencies;
     if (driver.pendingCopyCheck()?.members.get(self) !== address) return 'silent';
     const evidence = `a server with other peer credentials runs at ${address}, and may be ${self}. If it is not, start this node with --moved`;

@@ -7,9 +7,9 @@ export const DIGEST_BYTES = 8;
 export const NO_DIGEST: Uint8Array = new Uint8Array(DIGEST_BYTES);
 
 /**
- * The first 8 bytes of SHA-1. It detects corruption and misplaced records, not tampering. CRC-32 is
- * cheaper for small blocks, but 32 bits are too few for a chain of a million blocks. A 64-bit
- * CRC or xxHash would be a dependency, or slower in JavaScript.
+ * The first 8 bytes of SHA-1. It detects corruption and misplaced records, not tampering. CRC-32 is cheaper for small
+ * blocks, but 32 bits are too few for a chain of a million blocks. A 64-bit CRC or xxHash would be a dependency, or
+ * slower in JavaScript.
  */
 export function digestOf(bytes: Uint8Array): Buffer {
   return Buffer.from(hashOf(bytes).slice(0, DIGEST_BYTES), 'latin1');

@@ -3,6 +3,7 @@ import type { ClientParts } from '../../api/acquiring.ts';
 import { countAsHandled } from '../../errors/deferred.ts';
 import { LIMITS } from '../../protocol/index.ts';
 import { firstTickNameOf } from '../../schedule-format/unfinished-ticks.ts';
+import { countKey } from '../count-key.ts';
 import { idempotencyKeyOf } from '../idempotency-key.ts';
 
 export function keyIdOf(step: string, key: string): string {
@@ -11,20 +12,21 @@ export function keyIdOf(step: string, key: string): string {
 
 /**
  * Returns the first tick that has run the step with this key. Its latch lasts for twice the step's `keep`, which covers
- * the key's period and the reruns of its last tick. Where a latch cannot last that long, an older tick assumes the worst.
+ * the key's period and the reruns of its last tick. If a latch cannot last that long, and an older tick finds none, the
+ * result is 0, so that its records count as expired.
  */
 export async function firstTickOf(
-  { core, names, name }: ClientParts & { readonly name: string },
+  schedule: ClientParts & { readonly name: string },
   keyId: string,
   { scheduledAt, isOlder }: { readonly scheduledAt: number; readonly isOlder?: boolean },
   keepMs: number,
 ): Promise<number> {
-  const wireName = names.wire(firstTickNameOf(name, keyId));
-  const state = await core.calls.call('inspect', [wireName]);
+  const { core, names } = schedule;
+  const name = firstTickNameOf(schedule.name, keyId);
+  const state = await core.calls.call('inspect', [names.wire(name)]);
   const stored = (state ? (names.info(state).latch?.keys ?? []) : []).map(Number).filter(Number.isSafeInteger);
   if (stored.length > 0) return Math.min(scheduledAt, ...stored);
   if (isOlder === true && 2 * keepMs > LIMITS.maxKeepMs) return 0;
-  const fields = [wireName, String(scheduledAt), Math.min(2 * keepMs, LIMITS.maxKeepMs)] as const;
-  countAsHandled(core.calls.call('count-down', fields));
+  countAsHandled(countKey(schedule, name, String(scheduledAt), 2 * keepMs));
   return scheduledAt;
 }

@@ -11,10 +11,11 @@ import {
   type RerunProgress,
   type RerunRequest,
 } from '../../../schedule-format/rerun-requests.ts';
+import { countKey } from '../../count-key.ts';
 import { DAY_MS } from '../plan.ts';
 import type { Recorder } from '../recorder.ts';
 import { errorOfRun, iso, type Schedule } from '../run.ts';
-import { countKey, standingOf } from '../unfinished.ts';
+import { standingOf } from '../unfinished.ts';
 
 const MAX_CRASHES = 2;
 /** Outlasts the record on the board. */
