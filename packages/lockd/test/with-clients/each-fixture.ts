@@ -1,6 +1,7 @@
 import type { CloseOptions, EachOptions, LockClient, ScheduleOptions, Tick } from '@lockd/client';
-import type { TestConnectOptions } from 'lockd/testing';
-import { expect } from 'vitest';
+import { createShutdown } from 'lockd/shutdown';
+import type { TestCluster, TestConnectOptions } from 'lockd/testing';
+import { expect, vi } from 'vitest';
 import { DAILY, setUp } from './schedule-fixture.ts';
 
 export const range = (length: number) => Array.from({ length }, (_, index) => index);
@@ -60,3 +61,12 @@ export const sendAll =
   (items: Iterable<unknown>, options: Partial<EachOptions<unknown>> = {}, ms?: number) =>
   ({ each }: Tick, { send }: Instance) =>
     each('send', items, { id, ...options }, (item) => send(item, ms));
+
+/** Runs `createShutdown`, whose workers take `workersMs` to stop. Its pause in real time takes no virtual time. */
+export async function shutDown(cluster: TestCluster, client: LockClient, workersMs: number) {
+  const close = vi.spyOn(client, 'close');
+  const stopWorkers = () => cluster.advance(workersMs);
+  const closed = createShutdown({ client, servers: [], stopWorkers, requestDrain: '1h' })();
+  await expect.poll(() => close).toHaveBeenCalled();
+  await cluster.advanceUntil(closed);
+}

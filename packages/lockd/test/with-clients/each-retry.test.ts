@@ -1,6 +1,6 @@
 import type { EachFailure, Tick } from '@lockd/client';
 import { describe, expect, test } from 'vitest';
-import { id, ignore, range, start } from './each-fixture.ts';
+import { id, ignore, range, shutDown, start } from './each-fixture.ts';
 import { MINUTELY } from './schedule-fixture.ts';
 
 const RETRY = { attempts: 3, delay: '1s' } as const;
@@ -113,6 +113,20 @@ describe('retry on each', () => {
     expect(await deploy({ drain: '30s' })).toBeLessThan(500);
     await cluster.advance('1s');
     expect([sent, errors, await outcome()]).toEqual([[0, 1, 0], [], 'succeeded']);
+  });
+
+  test('goes on while createShutdown stops the workers, and the next instance finishes the tick', async () => {
+    const { cluster, locks, sent, errors, startSecond, outcome } = await start(({ each }, { send, isFirst }) =>
+      each('send', range(2), { id, retry: RETRY }, async (item) => {
+        await send(item, 10);
+        if (item === 0 && isFirst) throw failure('E503');
+      }),
+    );
+    await shutDown(cluster, locks, 2000);
+    expect(sent).toEqual([0, 1, 0]);
+    await startSecond();
+    await cluster.advance('1s');
+    expect([sent, errors, await outcome()]).toEqual([[0, 1, 0, 0], [], 'succeeded']);
   });
 
   test('refuses a wrong rule before any item', async () => {

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { scheduleOf } from '../../src/explain/schedule-report.ts';
 import { readUnfinished } from '../../src/explain/unfinished-state.ts';
 import { explainUnfinished } from '../../src/explain/unfinished-text.ts';
-import { id, range } from './each-fixture.ts';
+import { id, range, shutDown } from './each-fixture.ts';
 import { DAILY, MINUTELY, PREFIX, setUp } from './schedule-fixture.ts';
 
 const FIRST = new Date('2027-03-01T03:00:00Z');
@@ -143,6 +143,18 @@ test('a request waits for an instance, and outlasts its requester, a deploy and 
   expect([done.length, (await cluster.advanceUntil(why())).text]).toEqual([1, expect.stringContaining('to resume it')]);
   const joined = rerun();
   startOn(await connect());
+  expect([(await joined).outcome, done]).toEqual(['succeeded', ['01T03:00 1', '01T03:00 2']]);
+});
+
+test('createShutdown lets the running item of a rerun finish, and the next instance runs the rest', async () => {
+  const { cluster, a, b, broken, done, work, startOn, operator, name, rerun } = await failedTick();
+  broken.clear();
+  work.ms = 1000;
+  await operator.rerunSchedule(name);
+  await shutDown(cluster, a, 500);
+  expect(done).toEqual(['01T03:00 1']);
+  const joined = rerun();
+  startOn(b);
   expect([(await joined).outcome, done]).toEqual(['succeeded', ['01T03:00 1', '01T03:00 2']]);
 });
 
