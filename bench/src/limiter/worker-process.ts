@@ -4,7 +4,7 @@ import Bottleneck from 'bottleneck';
 import { pause } from '../processes/children.ts';
 
 export interface Quota {
-  readonly concurrency: number;
+  readonly concurrency: number | undefined;
   readonly rate: number;
   readonly perMs: number;
   readonly maxHoldMs: number;
@@ -24,6 +24,8 @@ export interface Load {
   readonly takesMs: number;
   readonly restMs: number;
   readonly untilMs: number;
+  /** Calls a second limiter, which has no `concurrency`. */
+  readonly isRateOnly?: boolean;
 }
 
 /** Times are on the machine's monotonic clock. `callMs` is the time of a whole call, less its function. */
@@ -50,7 +52,7 @@ async function open({ kind, endpoints, name, quota }: WorkerSettings): Promise<R
     datastore: 'ioredis',
     Redis: (await import('ioredis')).Redis,
     clientOptions: { host, port: Number(port) },
-    maxConcurrent: concurrency,
+    maxConcurrent: concurrency ?? null,
     ...(kind === 'quickReservoir' && { heartbeatInterval: 250 }),
     ...(kind === 'minTime'
       ? { minTime: Math.floor(perMs / rate) }
@@ -75,10 +77,19 @@ async function callAgainAndAgain(run: Run, { takesMs, restMs, untilMs }: Load): 
   }
 }
 
-const run = await open(JSON.parse(process.argv[2] as string) as WorkerSettings);
+const settings = JSON.parse(process.argv[2] as string) as WorkerSettings;
+const withConcurrency = await open(settings);
+let rateOnly: Promise<Run> | undefined;
+
+async function serve(load: Load): Promise<void> {
+  const quota = { ...settings.quota, concurrency: undefined };
+  const run = load.isRateOnly
+    ? await (rateOnly ??= open({ ...settings, name: `${settings.name}-rate`, quota }))
+    : withConcurrency;
+  await Promise.all(Array.from({ length: load.callers }, () => callAgainAndAgain(run, load)));
+  report({ type: 'done' });
+}
+
 process.on('disconnect', () => process.exit());
-process.on('message', (load: Load) => {
-  const callers = Array.from({ length: load.callers }, () => callAgainAndAgain(run, load));
-  void Promise.all(callers).then(() => report({ type: 'done' }));
-});
+process.on('message', (load: Load) => void serve(load));
 report({ type: 'ready' });

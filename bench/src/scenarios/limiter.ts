@@ -20,12 +20,13 @@ interface Figures {
   readonly mostInPeriod: number;
   readonly freshCallMs: number;
   readonly callMs: number;
+  readonly rateOnlyCallMs: number;
   readonly pauseMs: number;
 }
 
 type Target = Omit<WorkerSettings, 'name' | 'quota'>;
 
-const QUOTA: Quota = { concurrency: 5, rate: 40, perMs: 1000, maxHoldMs: 3000 };
+const QUOTA = { concurrency: 5, rate: 40, perMs: 1000, maxHoldMs: 3000 } satisfies Quota;
 /** No call of the measurement of time waits for this one. */
 const AMPLE: Quota = { ...QUOTA, rate: 1000 };
 const WARM_UP_MS = 6000;
@@ -59,6 +60,7 @@ export async function runLimiter(context: Context, { repeats, seconds }: Limiter
       name,
       formatNumber(median(all('usePercent'))),
       formatCount(Math.max(0, Math.max(...all('mostInPeriod')) - QUOTA.rate)),
+      formatNumber(median(all('rateOnlyCallMs'))),
       formatNumber(median(all('callMs'))),
       formatNumber(median(all('freshCallMs'))),
       formatNumber(median(all('pauseMs')) / 1000),
@@ -68,15 +70,16 @@ export async function runLimiter(context: Context, { repeats, seconds }: Limiter
     `Three processes share a limit of ${QUOTA.concurrency} calls at once and ${QUOTA.rate} a second, with a \`maxHold\` or \`expiration\` of ${QUOTA.maxHoldMs / 1000} s. Medians of ${repeats} rounds, and the largest excess.`,
     `For the use and the excess, 30 callers keep a backlog for ${seconds} s. It begins in the middle of a period, and each function takes 20 ms. The excess is the number of starts above the rate, in the worst period of one second.`,
     'On Redis, Bottleneck refills a reservoir and frees expired permits at a call or at its heartbeat, which comes every 5 s by default. The quick one comes every 250 ms.',
-    `The time is that of a whole call of an empty function, with one caller in each process, and a rate that it does not reach. It is measured in the first 2 s of the processes, and again after ${WARM_UP_MS / 1000} s of constant calls.`,
+    `The time is that of a whole call of an empty function, with one caller in each process, and a rate that it does not reach. It is measured in the first 2 s of the processes, and again after ${WARM_UP_MS / 1000} s of constant calls. The calls with the rate alone follow, after a warm-up of their own. With a concurrency, lockd waits for a second commit, which frees the permit.`,
     'For the pause, one process is killed while it has all permits. It is the time from the kill to the next start in another process.',
   ];
   const columns = [
     '',
     'use of the rate, %',
     'excess in a period',
-    'time of a call, ms',
-    'in a fresh process, ms',
+    'call with the rate alone, ms',
+    'with the concurrency too, ms',
+    'the same in a fresh process, ms',
     'pause after a crash, s',
   ];
   return {
@@ -112,16 +115,18 @@ function measureBacklog(target: Target, forMs: number): Promise<Pick<Figures, 'u
   });
 }
 
-function measureCall(target: Target): Promise<Pick<Figures, 'freshCallMs' | 'callMs'>> {
+function measureCall(target: Target): Promise<Pick<Figures, 'freshCallMs' | 'callMs' | 'rateOnlyCallMs'>> {
   return Worker.withThree(settingsOf(target, AMPLE), async (workers) => {
-    const medianMs = async (restMs: number, forMs: number): Promise<number> => {
+    const medianMs = async (restMs: number, forMs: number, isRateOnly = false): Promise<number> => {
       const untilMs = nowMs() + forMs;
-      await Promise.all(workers.map((worker) => worker.run({ callers: 1, takesMs: 0, restMs, untilMs })));
+      await Promise.all(workers.map((worker) => worker.run({ callers: 1, takesMs: 0, restMs, untilMs, isRateOnly })));
       return median(workers.flatMap(({ callsMs }) => callsMs.splice(0)));
     };
     const freshCallMs = await medianMs(20, 2000);
     await medianMs(0, WARM_UP_MS);
-    return { freshCallMs, callMs: await medianMs(20, 2000) };
+    const callMs = await medianMs(20, 2000);
+    await medianMs(5, 1000, true);
+    return { freshCallMs, callMs, rateOnlyCallMs: await medianMs(20, 2000, true) };
   });
 }
 
