@@ -1,5 +1,5 @@
 import type { Duration } from '@lockd/client';
-import { checkDuration, checkNames, errorText, hasMethod, invalid } from '@lockd/client/for-embed';
+import { checkDuration, checkNames, errorText, hasMethod, invalid, pendingCloses } from '@lockd/client/for-embed';
 import { keptAlive, pause, realClock } from '../support/clock.ts';
 
 /** Options of `exitOnSignals`. */
@@ -24,9 +24,9 @@ const IS_INSTALLED: unique symbol = Symbol.for('lockd.exits-on-signals');
 const EXAMPLE = "exitOnSignals(() => locks.close({ drain: '3s' }))";
 
 /**
- * Calls `shutDown` at the first SIGTERM or SIGINT, and ends the process when its promise has settled. Further signals
- * change nothing, because npm, `node --watch` and execa repeat them. If `shutDown` fails, or outlasts the `deadline`,
- * the cause is printed, and the exit code is 1.
+ * Calls `shutDown` at the first SIGTERM or SIGINT, and ends the process when its promise has settled, and every
+ * client that has begun to close has finished. Further signals change nothing, because npm, `node --watch` and execa
+ * repeat them. If `shutDown` fails, or outlasts the `deadline`, the cause is printed, and the exit code is 1.
  *
  * Throws LOCKD_INVALID for an invalid or unknown option, and at a second call in one process: pass one function for the
  * whole shutdown.
@@ -66,6 +66,8 @@ async function exitAfter(shutDown: () => unknown, deadlineMs: number): Promise<v
   } catch (error) {
     fail(`has failed: ${errorText(error)}`);
   }
+  // A forgotten `await`, or a failure beside `close()`, must not cut off running jobs.
+  await keptAlive(Promise.all(pendingCloses()));
   cancelDeadline();
   await exit();
 }

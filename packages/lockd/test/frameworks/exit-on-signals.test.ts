@@ -54,6 +54,29 @@ describe.skipIf(process.platform === 'win32')('exitOnSignals', () => {
     expect([program.child.exitCode, program.stderr]).toEqual([1, expect.stringMatching(message)]);
   });
 
+  test.each([
+    ['does not await close()', 'async () => void close()', 0],
+    ['fails beside close()', "() => Promise.all([close(), Promise.reject(new Error('pool'))])", 1],
+  ])('lets a running job finish if the shutdown %s', async (_, shutDown, exitCode) => {
+    const program = await start(`
+      import { testCluster } from '${entryPoint('testing')}';
+      const cluster = await testCluster();
+      const locks = await cluster.connect();
+      const { promise: hasBegun, resolve: begin } = Promise.withResolvers();
+      const close = () => (begin(), locks.close({ drain: '1h' }));
+      await new Promise((started) => locks.once('mail', { key: 'a', keep: '1h' }, async () => {
+        started();
+        await hasBegun;
+        // This outlasts the pause before the exit, whose timer starts in the same turn.
+        await new Promise((resolve) => setTimeout(resolve, 300));
+        console.log('sent');
+      }));
+      exitOnSignals(${shutDown});`);
+    program.child.kill('SIGTERM');
+    await program.ended();
+    expect([program.child.exitCode, program.stdout]).toEqual([exitCode, 'ready\nsent\n']);
+  });
+
   test('refuses a second call, a count of seconds, and other mistakes', async () => {
     const { stdout } = await start(`
       const close = async () => {};
