@@ -56,6 +56,8 @@ const DEFAULT_MARKER_LAG_MS = 10;
 const COMPACTION_STEP_BLOCKS = 256;
 /** Deleted records slow down recovery until they are reclaimed. This many are worth another flush of the database. */
 const RECLAIM_AGAIN_BLOCKS = 4096;
+/** An only member replaces its log at every start, and may never compact it. Fewer records are not worth a flush. */
+const RECLAIM_AT_START_BLOCKS = 256;
 
 /** The state that exists only while the directory is open. */
 interface OpenStore {
@@ -340,6 +342,7 @@ export class LogStore implements LogStorage {
         // the snapshot, because a crash may leave either.
         marker.claim(snapshot?.metadata.index ?? ZERO_INDEX, snapshot?.metadata.term ?? ZERO_TERM);
         await marker.flush();
+        this.#unreclaimedBlocks += list.count;
         await database.largeBatch(followedBy(list.clear(index, term), naming), () => this.#pause());
       } else {
         invariant(index <= list.lastIndex, () => `the log ends at ${list.lastIndex}, before the snapshot at ${index}`);
@@ -352,6 +355,7 @@ export class LogStore implements LogStorage {
       }
       return snapshot;
     });
+    if (keepsSpare && this.#unreclaimedBlocks >= RECLAIM_AT_START_BLOCKS) await this.#reclaim(next.metadata.index);
     // The previous snapshot's file is now unreferenced. If this fails, the next start deletes it.
     if (previous === undefined) return;
     await (keepsSpare ? this.#keepAsSpare(previous) : this.#disk.removeFile(previous.file)).catch(() => undefined);
