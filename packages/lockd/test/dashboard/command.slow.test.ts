@@ -103,6 +103,8 @@ describe.skipIf(LACKS_CHROMIUM)('lockd dashboard in Chromium', { timeout: 240_00
     await page.clock.setSystemTime(Date.now() + 3 * 3_600_000);
     await page.reload();
     await page.locator('.card', { hasText: 'Latest losses' }).getByRole('link', { name: 'payroll' }).click();
+    await page.locator('[data-title=End]').getByText('lost: maxHold expired').waitFor();
+    await page.getByRole('link', { name: 'Show the latest' }).click();
     await page.getByLabel('Why').getByText('lost: maxHold expired').waitFor();
     await instances[1]?.acquire('payroll');
     await page.getByLabel('Why').getByText('payroll is held').waitFor();
