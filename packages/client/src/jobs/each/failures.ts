@@ -49,7 +49,8 @@ export class Failures {
     return { kind, kept: isKept ? error : failure.error };
   }
 
-  toError(isIncomplete: boolean): AggregateError {
+  /** Returns an `AggregateError`, which the declarations of a project for ES2020 lack. */
+  toError(isIncomplete: boolean): Error {
     const errors = this.#first.map(({ error }) => error);
     const labels = this.#first.map(({ label }) => label);
     const count = this.#count === 1 ? '1 error' : `${this.#count} errors`;
