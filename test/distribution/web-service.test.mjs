@@ -308,11 +308,11 @@ describe.skipIf(postgres === undefined && process.env.CI_REQUIRE_ALL !== '1')('t
     expect(instance.events).toEqual(['item-started', 'request-open', 'item-finished', 'plugin-closed']);
   });
 
-  test('an open event stream prevents neither the running item from finishing nor the exit', async () => {
+  test('an open event stream lets the running item finish, and delays the exit until the deadline', async () => {
     const instance = await startWithPlugins('const service =');
     const stream = await fetch(`http://127.0.0.1:${instance.port + 3}/events`);
     const ending = stream.text().catch(({ message }) => message);
-    expect(await instance.shutDown()).toBe(0);
+    expect([await instance.shutDown(), instance.stderr]).toEqual([1, expect.stringContaining('has not ended within')]);
     expect(instance.events).toContain('item-finished');
     expect(await ending).toBe('terminated');
   });
