@@ -19,8 +19,8 @@ const script = join(import.meta.dirname, 'worker.ts');
 
 /** A stand-in for the API, which records when each call arrives. */
 const arrivals: number[] = [];
-const api = createServer((_request, response) => {
-  arrivals.push(performance.now());
+const api = createServer((request, response) => {
+  if (request.method === 'GET') arrivals.push(performance.now());
   response.end('ok');
 });
 await once(api.listen(0, '127.0.0.1'), 'listening');

@@ -23,6 +23,8 @@ async function withoutLimit() {
 
 async function withSharedLimit(endpoints: string[]) {
   const client = await connect({ endpoints });
+  // The first `fetch` loads Node's HTTP client, which can take longer than the margin that a limiter allows a request.
+  await fetch(url, { method: 'HEAD' });
   const partner = client.limiter('partner-api', { rate: 10, per: '1s' });
   for (let call = 0; call < calls; call++) await partner.run(callApi);
   await client.close();
