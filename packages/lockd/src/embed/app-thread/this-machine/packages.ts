@@ -5,6 +5,7 @@ import { dirname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 export interface Package {
+  /** Empty if it has none. */
   readonly name: string;
   /** The folder of package.json. */
   readonly folder: string;
@@ -22,20 +23,23 @@ export function currentPackage(): Package | undefined {
 
 /**
  * Returns the package that has installed lockd, which systemd and cron do not change. If lockd is bundled or linked,
- * or that package has no name, returns that of the working directory.
+ * or that package has no name, that of the working directory comes first.
  */
 export function installingPackage(): Package | undefined {
   const folder = installingFolder();
-  return (folder === undefined ? undefined : nearest(folder, packageIn)) ?? currentPackage();
+  if (folder === undefined) return currentPackage();
+  const nameless = existsSync(join(folder, 'package.json')) ? { name: '', folder } : undefined;
+  return nearest(folder, packageIn) ?? currentPackage() ?? nameless;
 }
 
 /**
- * Whether lockd is installed in the root of a monorepo without a name, which has `workspace` at the same relative path.
- * That package may be of another release.
+ * Whether lockd is installed in the root of a monorepo without a name, which is `workspace`, or has it at the same
+ * relative path. That package may be of another release.
  */
 export function isOwnWorkspace(workspace: Package): boolean {
   const root = installingFolder();
   if (root === undefined || nearest(root, packageIn) !== undefined) return false;
+  if (workspace.folder === root) return true;
   const parts = workspace.folder.split(sep);
   return parts.some((_, at) => packageIn(join(root, ...parts.slice(at)))?.name === workspace.name);
 }

@@ -21,7 +21,7 @@ const OFFERED_PORTS = { first: 10_000, count: 20_000 };
 /**
  * Records the first project that uses the default directory, and throws a {@link ConfigurationError} in any other. A
  * project in the same folder was renamed. One with the same name is another release, unless both are deployed git
- * clones. Also throws file system errors.
+ * clones, or that name is empty. Also throws file system errors.
  */
 export function refuseOtherProject(settings: InstanceSettings, prefix: string): void {
   const { dataDir, port, isPortGiven } = settings;
@@ -37,9 +37,9 @@ export function refuseOtherProject(settings: InstanceSettings, prefix: string): 
   const first = parseProject(recordOnce(dataDir, PROJECT_FILE, JSON.stringify(own)), dataDir);
   if (first.folder === own.folder) return;
   const isDeployed = isDeployment(nodeEnv());
-  if (first.name !== own.name && !isOwnWorkspace(first)) {
+  if ((first.name !== own.name || own.name === '') && !isOwnWorkspace(first)) {
     if (isPortGiven) return;
-    const sharing = describeSharing(`${printableJson(first.name)} in ${first.folder}`, own, port);
+    const sharing = describeSharing(`${nameOf(first)} in ${first.folder}`, own, port);
     const trial = isDeployed ? '' : `. If the first project was only a trial, delete ${dataDir}`;
     throw new ConfigurationError(sharing + trial);
   }
@@ -80,8 +80,12 @@ function portFor({ folder }: Package): number {
   return OFFERED_PORTS.first + (hash('sha256', folder, 'buffer').readUInt32BE() % OFFERED_PORTS.count);
 }
 
+function nameOf({ name }: Package): string {
+  return name === '' ? 'a package without a name' : printableJson(name);
+}
+
 function describeSharing(owner: string, own: Package, port: number): string {
-  return `the default port has the locks and \`once\` records of ${owner}, so ${printableJson(own.name)} would skip the jobs that it has done. If that is the same application, or you share them on purpose, set \`port: ${port}\`. Otherwise set another port, such as \`port: ${portFor(own)}\`. If this project also runs elsewhere, take the port from an environment variable: a new port begins without its records, and two clones on one port share theirs`;
+  return `the default port has the locks and \`once\` records of ${owner}, so ${nameOf(own)} would skip the jobs that it has done. If that is the same application, or you share them on purpose, set \`port: ${port}\`. Otherwise set another port, such as \`port: ${portFor(own)}\`. If this project also runs elsewhere, take the port from an environment variable: a new port begins without its records, and two clones on one port share theirs`;
 }
 
 /** A port in the code would reach both clones. */

@@ -153,6 +153,28 @@ describe('a monorepo without .git', () => {
   });
 });
 
+describe('a package without a name', () => {
+  function installed() {
+    const { root, start, refusalOf } = setUp();
+    const installIn = (folder: string) =>
+      replaceBuiltin(url, 'fileURLToPath', () => join(root, folder, 'node_modules/lockd/dist/esm/index.js'));
+    installIn('a');
+    start('a');
+    return { root, start, refusalOf, installIn };
+  }
+
+  test.each(['b', 'b blog'])('is another project than %j, unless that sets the port', async (second) => {
+    const { root, start, refusalOf, installIn } = installed();
+    installIn('b');
+    expect(await refusalOf(second)).toContain(`records of a package without a name in ${join(root, 'a')}`);
+    start(second, { port: 7100 });
+  });
+
+  test.each(['a', 'a shop', 'a/apps/web web'])('is the same project as %j', async (second) => {
+    expect(await installed().refusalOf(second)).toBe('none');
+  });
+});
+
 test('containers that mount one volume share it on purpose', () => {
   const { dataDir, start } = setUp();
   start('a web');
