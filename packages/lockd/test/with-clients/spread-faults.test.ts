@@ -19,6 +19,41 @@ function databaseOf(cluster: { sleep(ms: number): Promise<void> }) {
   return database;
 }
 
+describe('a function that returns, and has not read its signal', () => {
+  async function leftRunning() {
+    const scene = await open(2);
+    const terms: HeldLock[] = [];
+    await scene.fleet.start('a', { work: (_, term) => terms.push(term) });
+    await scene.cluster.advance('1s');
+    await scene.fleet.start('b');
+    return { ...scene, terms };
+  }
+
+  test('gets one error, and its item starts neither again nor elsewhere', async () => {
+    const { fleet } = await leftRunning();
+    expect(await fleet.startsIn('2m')).toEqual([]);
+    const error = { code: 'LOCKD_INVALID', message: expect.stringContaining('is not started again') };
+    expect(fleet.errors).toMatchObject([{ error }, { error }]);
+  });
+
+  test.each(['close', 'stop', 'crash'])('hands its item over at a %s', async (end) => {
+    const { cluster, fleet } = await leftRunning();
+    await cluster.advance('40s');
+    if (end === 'close') await fleet.close('a');
+    else if (end === 'stop') await cluster.advanceUntil(fleet.member('a').spread.stop());
+    else fleet.crash('a');
+    await cluster.advance('20s');
+    expect(fleet.shares).toEqual({ b: 2 });
+  });
+
+  test('lets its item move if its work has read the signal since', async () => {
+    const { cluster, fleet, terms } = await leftRunning();
+    for (const term of terms) void aborted(term);
+    await cluster.advance('40s');
+    expect(fleet.shares).toEqual({ b: 1 });
+  });
+});
+
 describe('an item that fails', () => {
   test('runs again after a pause that grows to 30 s, and that a long term resets', async () => {
     const { cluster, fleet } = await open(1);
@@ -34,9 +69,9 @@ describe('an item that fails', () => {
     expect(fleet.errors).toEqual(times.map(() => ({ name: 'a', id: 0, error: broken })));
   });
 
-  test('counts as failed if its function returns before the abort', async () => {
+  test('counts as failed if its function has read its signal, and returns before the abort', async () => {
     const { cluster, fleet } = await open(1);
-    await fleet.start('a', { work: () => {} });
+    await fleet.start('a', { work: (_, term) => term.signal });
     await cluster.advance('2s');
     const error = { code: 'LOCKD_INVALID', message: expect.stringMatching(/"sync\/0" has returned while it owned/) };
     expect(fleet.errors).toMatchObject([{ error }, { error }]);

@@ -1,5 +1,7 @@
 import { HeldLock } from '../../api/held-lock.ts';
 import { LOCK } from '../../api/results.ts';
+import { offAbort, onAbort } from '../../errors/abort-relay.ts';
+import { Deferred } from '../../errors/deferred.ts';
 import { invalid, ofLock } from '../../errors/errors.ts';
 import { uncertain } from '../../errors/outcome.ts';
 import type { Hold } from '../../locks/hold.ts';
@@ -130,25 +132,52 @@ export class Candidacy<Id extends SpreadId> {
     [this.#stage, this.#term] = ['running', term];
     try {
       await body(this.id, term);
+      if (hold.signal.aborted || this.#withdrawn.signal.aborted) return;
+      if (hold.isSignalGiven) throw this.#returnedError('is called again');
+      await this.#keepForLeftWork(hold);
     } finally {
       this.#term = undefined;
       stopFollowing();
     }
-    if (!hold.signal.aborted && !this.#withdrawn.signal.aborted) throw this.#returnedError();
+  }
+
+  /**
+   * Work that has no signal cannot stop, so every further call would start it once more, here or on another instance. The
+   * function therefore counts as running, until this member leaves, the lock ends, or the work can have seen an abort.
+   */
+  async #keepForLeftWork(hold: Hold): Promise<void> {
+    const { context } = this.#owner;
+    const effect =
+      'has not read `term.signal`, so its work may still run. The item stays here, and is not started again';
+    const over = new Deferred<void>();
+    const check = {
+      onAbort: (): void => {
+        if (hold.signal.aborted && (context.stopped.aborted || hold.isSignalGiven || !hold.isHeld())) over.resolve();
+      },
+    };
+    hold.whenLost(() => {
+      this.#owner.onVacated();
+      over.resolve();
+    });
+    onAbort(hold.signal, check);
+    onAbort(context.stopped, check);
+    context.report(this.#returnedError(effect), this.id);
+    await over.promise;
+    offAbort(context.stopped, check);
   }
 
   /** Handles the end of a term whose function still runs, and may hang. Returns a function that stops that. */
   #follow(hold: Hold): () => void {
     const { signal } = hold;
     let cancelWarning: (() => void) | undefined;
-    const onAbort = (): void => {
+    const onEnd = (): void => {
       cancelWarning = hold.host.timers.lastingAlarmIn(STOP_MS, () => this.#warnOfSignal(hold), false);
       if (hold.isReleased) this.#owner.onVacated();
     };
     hold.whenLost(() => this.#owner.onVacated());
-    signal.addEventListener('abort', onAbort);
+    signal.addEventListener('abort', onEnd);
     return () => {
-      signal.removeEventListener('abort', onAbort);
+      signal.removeEventListener('abort', onEnd);
       cancelWarning?.();
     };
   }
@@ -164,8 +193,8 @@ export class Candidacy<Id extends SpreadId> {
     warn('LOCKD_SIGNAL_IGNORED', message, { clock: core.timers.warningClock, subject: name, label: this.#name });
   }
 
-  #returnedError(): unknown {
-    const message = `${this.#subject} has returned while it owned its item, and is called again. Repeat the work in a loop, and return only after \`term.signal\` has aborted and the work has stopped`;
+  #returnedError(effect: string): unknown {
+    const message = `${this.#subject} has returned while it owned its item, and ${effect}. Repeat the work in a loop, and return only after \`term.signal\` has aborted and the work has stopped`;
     return uncertain(ofLock(this.#name, invalid(message)));
   }
 
