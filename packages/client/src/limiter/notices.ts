@@ -1,4 +1,5 @@
 import type { ClientParts } from '../api/acquiring.ts';
+import { countKey } from '../api/count-key.ts';
 import { HeldLock } from '../api/held-lock.ts';
 import { LOCK } from '../api/results.ts';
 import { countAsHandled } from '../errors/deferred.ts';
@@ -88,14 +89,14 @@ export class Notices {
 
   /** Adds the rates that the notice lacks. A failure only delays that until the next round. */
   announce(name: string, { quotas }: Limits, { announced }: Notice): void {
-    const { core, names } = this.#parts;
+    const { core } = this.#parts;
     for (const quota of quotas) {
       const text = announcementOf(quota);
       if (text === undefined || announced.includes(text) || this.#announcing.has(quota.id)) continue;
       const forget = (): void => void this.#announcing.delete(quota.id);
       const forgetLater = (): void => void core.timers.lastingAlarmIn(READ_SHARED_MS, forget, false);
       this.#announcing.add(quota.id);
-      core.calls.call('count-down', [names.wire(pauseNameOf(name)), text, ANNOUNCED_MS]).then(forgetLater, forgetLater);
+      countKey(this.#parts, pauseNameOf(name), text, ANNOUNCED_MS).then(forgetLater, forgetLater);
     }
   }
 }

@@ -5,7 +5,8 @@
  * The keys of `NAME/lockd:unfinished/TICK` are JSON arrays, to which later releases may append. No message is stored.
  *
  * - `["items", RUN, STEP, KEY_ID, isIncomplete, isPermanent, NAME, CODE, COUNT, [IDS]]`: a step's failures of one kind.
- * - `["run", RUN, NEXT, UNTIL, hasSteps, NAME, CODE]`: a run has failed. RUN is its fencing token.
+ * - `["run", RUN, NEXT, UNTIL, hasSteps, NAME, CODE, [STEP_IDS]]`: a run has failed. RUN is its fencing token. STEP_IDS
+ *   identify the steps that the tick has reached, with their keys, in order.
  * - `["replaced", KEY_ID]`: a later tick has run the step with the same `key`.
  * - `["sealed", RUN]`: a later tick has found this one without a success, after which only a rerun can finish it. Before,
  *   the `runNow()` of a release without these latches could have. Each failed rerun repeats it, so that a read finds it.
@@ -15,6 +16,10 @@
  */
 // oxlint-disable no-restricted-globals -- `Date` only converts times here, and never reads the clock.
 import { canonicalName, nameProblem } from '../protocol/names.ts';
+
+export const STEP_ID_LENGTH = 8;
+/** More would not fit into a key. A part of the steps would make the others look new, so none is stored then. */
+const MAX_STEP_IDS = 30;
 
 export interface StoredError {
   readonly name: string | null;
@@ -84,8 +89,15 @@ export function itemsKey(run: number, items: FailedItems): string {
   return keyWith(ids);
 }
 
-export function runKey(run: number, { next, until, hasSteps, error }: FailedRun): string {
-  return JSON.stringify(['run', run, next, until, hasSteps, error.name, error.code]);
+export function runKey(run: number, { next, until, hasSteps, error }: FailedRun, stepIds: readonly string[]): string {
+  const stored = stepIds.length > MAX_STEP_IDS ? [] : stepIds;
+  return JSON.stringify(['run', run, next, until, hasSteps, error.name, error.code, stored]);
+}
+
+/** Returns the steps that the latest failed run has stored. `keys` are those of the latch, newest first. */
+export function stepIdsOf(keys: readonly string[]): readonly string[] {
+  const ids = keys.map(fieldsOf).find(([type]) => type === 'run')?.[7];
+  return Array.isArray(ids) ? ids.flatMap((id) => textOf(id) ?? []) : [];
 }
 
 export function replacedKey(keyId: string): string {

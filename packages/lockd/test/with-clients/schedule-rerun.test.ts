@@ -217,6 +217,73 @@ test('an abort ends the wait, and leaves the request', async () => {
   expect(done).toHaveLength(2);
 });
 
+describe('a rerun whose steps differ from those of the failed run', () => {
+  /** A step is its name, and perhaps a space and its key. The first tick has failed in item 1 of the last one. */
+  async function failedIn(first: readonly string[]) {
+    const { a, cluster, schedule, warnings } = await setUp();
+    const job = { steps: first, broken: first.at(-1) };
+    const done: string[] = [];
+    schedule(a, DAILY, async ({ each }) => {
+      for (const text of job.steps) {
+        const [step = '', key] = text.split(' ');
+        await each(step, range(2), { id, ...(key && { key, keep: '7d' }) }, (item) => {
+          if (text === job.broken && item === 1) throw new Error('declined');
+          done.push(`${text} ${item}`);
+        });
+      }
+    });
+    await cluster.advance('4s');
+    done.length = 0;
+    job.broken = undefined;
+    const rerun = (steps: readonly string[], force = false) => {
+      job.steps = steps;
+      return cluster.advanceUntil(a.rerunSchedule('job', { ...WAIT, force }));
+    };
+    return { job, done, rerun, warnings };
+  }
+  const REFUSED = { outcome: 'failed', error: { code: 'LOCKD_CONFLICT' } };
+
+  test.each([
+    [['charge'], ['bill']],
+    [['charge'], ['charge march']],
+    [['charge march'], ['charge april']],
+    [
+      ['charge', 'send'],
+      ['bill', 'send'],
+    ],
+    [
+      ['charge', 'send'],
+      ['charge', 'mail'],
+    ],
+  ])('repeats no item if %j has become %j, and finishes once that is undone', async (first, changed) => {
+    const { done, rerun, warnings } = await failedIn(first);
+    expect([await rerun(changed), await rerun(changed), done]).toMatchObject([REFUSED, REFUSED, []]);
+    expect(warnings().at(-1)).toContain('could repeat its finished items');
+    expect([(await rerun(first)).outcome, done]).toEqual(['succeeded', [`${first.at(-1)} 1`]]);
+  });
+
+  test.each([
+    [['charge'], ['charge', 'send'], ['charge 1', 'send 0', 'send 1']],
+    [['charge a', 'charge b', 'charge c'], ['charge b', 'charge c'], ['charge c 1']],
+  ])('runs if %j has become %j', async (first, changed, expected) => {
+    const { done, rerun } = await failedIn(first);
+    expect([(await rerun(changed)).outcome, done]).toEqual(['succeeded', expected]);
+  });
+
+  test('runs a new step with force', async () => {
+    const { done, rerun } = await failedIn(['charge']);
+    expect((await rerun(['check', 'charge'], true)).outcome).toBe('succeeded');
+    expect(done).toEqual(['check 0', 'check 1', 'charge 1']);
+  });
+
+  test('is checked for up to 30 steps, and finishes a run that had more', async () => {
+    const steps = (count: number) => range(count).map((at) => `step${at}`);
+    expect(await (await failedIn(steps(30))).rerun(['new', ...steps(30)])).toMatchObject(REFUSED);
+    const { done, rerun } = await failedIn(steps(31));
+    expect([(await rerun(steps(31))).outcome, done]).toEqual(['succeeded', ['step30 1']]);
+  });
+});
+
 describe('an older tick', () => {
   const fail = (code: string): never => {
     throw Object.assign(new Error('failed'), { code });

@@ -1,9 +1,9 @@
 /** The records of a step with a `key` can be older than its tick, so a rerun needs to know when that key began. */
 import type { ClientParts } from '../../api/acquiring.ts';
+import { countKey } from '../../api/count-key.ts';
 import { countAsHandled } from '../../errors/deferred.ts';
 import { LIMITS } from '../../protocol/index.ts';
 import { firstTickNameOf } from '../../schedule-format/unfinished-ticks.ts';
-import { countKey } from '../count-key.ts';
 import { idempotencyKeyOf } from '../idempotency-key.ts';
 
 export function keyIdOf(step: string, key: string): string {

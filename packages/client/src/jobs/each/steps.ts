@@ -6,6 +6,7 @@ import { closedError, invalid } from '../../errors/errors.ts';
 import { warnOfError } from '../../errors/warnings.ts';
 import { Batch, type StepResult, type TickRun } from './batch.ts';
 import { eachSettingsOf } from './each-arguments.ts';
+import { EarlierSteps } from './earlier-steps.ts';
 import type { FinalFailure } from './failures.ts';
 import { StepBook } from './step-book.ts';
 
@@ -16,6 +17,7 @@ interface Failure {
 /** The calls of `each` in one run of a tick. The tick must not succeed unless all of them have. */
 export class Steps {
   #run: TickRun;
+  readonly #earlierSteps: EarlierSteps;
   /** Of the function's present attempt. */
   #book = new StepBook();
   /** The items that have failed for good: in earlier attempts of the function, so that attempts never multiply, and in all. */
@@ -34,6 +36,7 @@ export class Steps {
 
   constructor(run: TickRun) {
     this.#run = run;
+    this.#earlierSteps = new EarlierSteps(run.stepIds ?? []);
   }
 
   get results(): readonly StepResult[] {
@@ -135,6 +138,7 @@ export class Steps {
     }
     const { schedule, tick } = this.#run;
     const settings = eachSettingsOf(args);
+    this.#earlierSteps.reach(settings.step, settings.key);
     const [book, id] = [this.#book, JSON.stringify([settings.step, settings.key])];
     // The records of an earlier call may have expired by now.
     const run = book.hasFailed(id) ? { ...this.#run, isRepeat: true } : this.#run;

@@ -269,6 +269,7 @@ export class Recorder {
       isRepeat: true,
       isRunNow: true,
       isOlder,
+      stepIds: standing?.stepIds,
       onStep: isOlder ? () => {} : this.#onStep,
     };
     const result = await runFunction(this.#schedule, this.lock, facts);

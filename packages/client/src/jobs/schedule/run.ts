@@ -50,7 +50,8 @@ export function errorOfRun({ outcome, error }: RunResult): StoredError {
   return outcome === 'timed-out' ? { name: MAX_HOLD_ERROR, code: null } : storedError(error);
 }
 
-interface Run extends Pick<TickRun, 'scheduledAt' | 'next' | 'isRepeat' | 'isOlder' | 'onStep' | 'onAdvance'> {
+interface Run
+  extends Pick<TickRun, 'scheduledAt' | 'next' | 'isRepeat' | 'isOlder' | 'stepIds' | 'onStep' | 'onAdvance'> {
   readonly isRunNow: boolean;
   /** Called at `maxHold`, just before the signal aborts. */
   readonly onLimit?: () => void;

@@ -120,7 +120,8 @@ export interface RerunOptions {
    */
   readonly scheduledAt?: Date | undefined;
   /**
-   * Also runs a tick that has succeeded. Its finished items are still skipped.
+   * Also runs a tick that has succeeded, and steps that the failed run did not have. Items with a record are still
+   * skipped.
    *
    * @defaultValue false
    */

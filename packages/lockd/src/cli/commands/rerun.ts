@@ -48,7 +48,7 @@ function outcomeText({ outcome, error }: RerunResult): string {
     case 'running':
       return 'is requested: lockd why NAME shows its progress';
     case 'failed':
-      return `has failed with ${errorText(error ?? { name: null, code: null })}: lockd why NAME shows the failed items`;
+      return `has failed with ${errorText(error ?? { name: null, code: null })}: lockd why NAME shows the failed items, and the application's log has the message`;
     case 'crashed':
       return 'has ended twice without a result, as in a crash, and is not repeated';
     case 'expired':

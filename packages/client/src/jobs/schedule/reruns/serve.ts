@@ -1,4 +1,6 @@
 /** Carries out a request to run a tick again. Each instance with the job tries in turn, until the request has ended. */
+
+import { countKey } from '../../../api/count-key.ts';
 import { countAsHandled } from '../../../errors/deferred.ts';
 import { warnOfError } from '../../../errors/warnings.ts';
 import { LIMITS } from '../../../protocol/index.ts';
@@ -11,7 +13,6 @@ import {
   type RerunProgress,
   type RerunRequest,
 } from '../../../schedule-format/rerun-requests.ts';
-import { countKey } from '../../count-key.ts';
 import { DAY_MS } from '../plan.ts';
 import type { Recorder } from '../recorder.ts';
 import { errorOfRun, iso, type Schedule } from '../run.ts';
@@ -61,7 +62,8 @@ export async function serve(
   const interrupt = (): void => countAsHandled(note('interrupted'));
   const endSigns = core.timers.every(RERUN_PATIENCE_MS / 3, () => shutdown.hasBegun || countAsHandled(note('running')));
   shutdown.beforeAbort.add(interrupt);
-  const result = await recorder.runNow(request.tick, stopping, standing).finally(() => {
+  const stepIds = request.isForced ? [] : standing.stepIds;
+  const result = await recorder.runNow(request.tick, stopping, { ...standing, stepIds }).finally(() => {
     endSigns();
     shutdown.beforeAbort.delete(interrupt);
   });
