@@ -277,6 +277,14 @@ function signatureText(signature: Signature, isOptional: boolean): string {
   return `${start}\n  ${parameters.join(',\n  ')}\n${end}`;
 }
 
+/** Shows a pair of overloads, with and without a last parameter `options`, as one signature. */
+function mergedForms(form: string, forms: ReadonlySet<string>): string[] {
+  const lastOptions = /(?:, )?options: (\w+) \| undefined\)/;
+  const withoutOptions = (each: string) => (lastOptions.test(each) ? each.replace(lastOptions, ')') : '');
+  if (forms.values().some((each) => withoutOptions(each) === form)) return [];
+  return [forms.has(withoutOptions(form)) ? form.replace(/options: (\w+) \| undefined\)/, 'options?: $1)') : form];
+}
+
 class Page {
   readonly #name: string;
   readonly #places: ReadonlyMap<unknown, Place>;
@@ -411,12 +419,11 @@ class Page {
     return [facts.filter(Boolean).join(' · '), ...this.#description({ comment })];
   }
 
-  /** Renders a function or method with all its overloads. */
+  /** Renders a function or method. The later overloads have docstrings only for editors, which show each alone. */
   #calls({ signatures = [], flags }: Declaration): Blocks {
-    return [
-      fenced('ts', signatures.map((each) => signatureText(each, flags.isOptional)).join('\n')),
-      ...new Set(signatures.flatMap((signature) => this.#description(signature))),
-    ];
+    const forms = new Set(signatures.map((each) => signatureText(each, flags.isOptional)));
+    const lines = [...forms].flatMap((form) => mergedForms(form, forms));
+    return [fenced('ts', lines.join('\n')), ...this.#description(signatures[0]!)];
   }
 
   /**

@@ -11,13 +11,15 @@ import { LockNode } from '../../packages/lockd/src/node/lock-node.ts';
 import { declareCertificateMetrics } from '../../packages/lockd/src/security/certificates.ts';
 import { anchorOf, type Blocks, code, definitions, fenced, table } from './markdown.ts';
 
+type Flag = NonNullable<AnyCommand['flags']>[number];
+
 const capitalized = (text: string): string => text.replace(/^[a-z]/, (letter) => letter.toUpperCase());
 /** Converts a plain help text to Markdown, with flags and environment variables as code. */
 const prose = (text: string): string =>
   text.replaceAll(/(?<![\w`-])(--[a-z-]+|LOCKD_\w+)/g, '`$1`').replaceAll('<', '\\<');
 
 export function cliPage(): Blocks {
-  const flagList = (flags: NonNullable<AnyCommand['flags']>): string =>
+  const flagList = (flags: readonly Flag[]): string =>
     definitions(
       flags.map(({ name, syntax, aliases = [], help, choices, sources, ...flag }) => {
         const spellings = [syntax, ...aliases].map(code).join(', ');
@@ -37,6 +39,9 @@ export function cliPage(): Blocks {
   const shared = flagsOf('status').filter((flag) => flagsOf('run').includes(flag));
   const output = flagsOf('status').find(({ name }) => name === 'output')!;
   const withoutOutput = COMMANDS.filter(({ load, flags }) => load !== undefined && !flags?.includes(output));
+  // Any other flag is described under the first command that has it.
+  const places = new Map(shared.map((flag) => [flagList([flag]), '#connection-flags']));
+  const placeOf = (flag: Flag, command: string) => places.getOrInsert(flagList([flag]), anchorOf(`lockd ${command}`));
   return [
     '# Commands and flags',
     'This page has the text of `lockd COMMAND --help`. In a project, the command is `node_modules/.bin/lockd`. Put a lock name that starts with `-` after `--`.',
@@ -61,12 +66,16 @@ export function cliPage(): Blocks {
       const operands = (command.arguments ?? []).map((argument) => argument.split(/ (.*)/) as [string, string?]);
       const syntax = load === undefined ? ['COMMAND'] : [...operands.map(([operand]) => operand), '[options]'];
       const notes = details.replace(EXIT_CODES_HELP, '');
+      const own = flags.filter((flag) => flag !== output && !(connects && shared.includes(flag)));
+      const repeated = own.filter((flag) => placeOf(flag, name) !== anchorOf(`lockd ${name}`));
+      const links = repeated.map((flag) => `[${code(`--${flag.name}`)}](${placeOf(flag, name)})`);
       return [
         `## lockd ${name}`,
         `${prose(capitalized(summary))}.${connects ? ' Also accepts the [connection flags](#connection-flags).' : ''}`,
         fenced('text', `lockd ${name} ${usage ?? syntax.join(' ')}`),
         ...operands.map(([operand, help]) => help && `${code(operand)}: ${prose(help)}.`),
-        flagList(flags.filter((flag) => flag !== output && !(connects && shared.includes(flag)))),
+        flagList(own.filter((flag) => !repeated.includes(flag))),
+        links.length > 0 && `Shared flags: ${links.join(', ')}.`,
         notes.trim() && fenced('text', notes),
       ];
     }),

@@ -81,7 +81,7 @@ export const TOPICS: readonly (Topic & { readonly names: RegExp })[] = [
     page: 'client/jobs.md',
     title: 'Schedules and jobs',
     first: ['ScheduleOptions', 'ScheduledJob', 'Tick', 'EachOptions'],
-    names: /^(?:(?:Forget|Pause|Resume)?Schedule|Tick|Each|CronJob|Once)/,
+    names: /^(?:(?:Forget|Pause|Resume)?Schedule|Tick|Each|Retry|Rerun|CronJob|Once)/,
   },
   {
     page: 'client/coordination.md',
