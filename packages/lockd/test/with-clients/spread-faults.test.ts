@@ -46,11 +46,25 @@ describe('a function that returns, and has not read its signal', () => {
     expect(fleet.shares).toEqual({ b: 2 });
   });
 
-  test('lets its item move if its work has read the signal since', async () => {
+  test.each(['1s', '50s'] as const)('lets its item move if its work reads the signal %s later', async (delay) => {
     const { cluster, fleet, terms } = await leftRunning();
+    await cluster.advance(delay);
     for (const term of terms) void aborted(term);
     await cluster.advance('40s');
     expect(fleet.shares).toEqual({ b: 1 });
+  });
+
+  test('calls onError outside its term', async () => {
+    const { cluster, fleet } = await open(1);
+    const codes: unknown[] = [];
+    const onError = () =>
+      fleet
+        .member('a')
+        .locks.acquire('sync/0', { wait: '5s' })
+        .catch(({ code }) => codes.push(code));
+    await fleet.start('a', { work: () => {}, onError });
+    await cluster.advance('7s');
+    expect(codes).toEqual(['LOCKD_WAIT_TIMEOUT']);
   });
 });
 

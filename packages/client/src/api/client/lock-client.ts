@@ -330,7 +330,8 @@ export class LockClient implements AsyncDisposable {
    * and then return. That happens when the item moves, leaves the list or loses its lock, and at `close()`.
    *
    * If `body` throws, or returns before the abort, `onError` gets the error. The item then runs again after 1 to 30 s,
-   * or earlier on another instance.
+   * or earlier on another instance. But if `body` returns and has never read `term.signal`, its work may still run, so
+   * this instance keeps the item, and does not call `body` again.
    *
    * Throws LOCKD_INVALID for an invalid option, for a `body` that takes only the ID, and if this client already spreads
    * this name. Throws LOCKD_CLOSED after `close()`.

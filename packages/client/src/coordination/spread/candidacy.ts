@@ -17,6 +17,8 @@ import type { SpreadBody, SpreadId } from './spread-options.ts';
 const FIRST_PAUSE_MS = 1000;
 /** A function that runs this long after the abort of its signal causes a warning. */
 const STOP_MS = 30_000;
+/** How often work that a function has left running is checked for a first read of its aborted signal. */
+const LEFT_WORK_CHECK_MS = 1000;
 
 /**
  * How a member requests an item. `try` is for a free lock, and leaves no waiter if another member was faster. `wait` is
@@ -147,12 +149,13 @@ export class Candidacy<Id extends SpreadId> {
    */
   async #keepForLeftWork(hold: Hold): Promise<void> {
     const { context } = this.#owner;
-    const effect =
-      'has not read `term.signal`, so its work may still run. The item stays here, and is not started again';
     const over = new Deferred<void>();
+    let endChecks: (() => void) | undefined;
     const check = {
       onAbort: (): void => {
-        if (hold.signal.aborted && (context.stopped.aborted || hold.isSignalGiven || !hold.isHeld())) over.resolve();
+        if (!hold.signal.aborted) return;
+        if (context.stopped.aborted || hold.isSignalGiven || !hold.isHeld()) over.resolve();
+        else endChecks ??= context.core.timers.every(LEFT_WORK_CHECK_MS, check.onAbort);
       },
     };
     hold.whenLost(() => {
@@ -161,8 +164,11 @@ export class Candidacy<Id extends SpreadId> {
     });
     onAbort(hold.signal, check);
     onAbort(context.stopped, check);
-    context.report(this.#returnedError(effect), this.id);
+    const effect =
+      'has not read `term.signal`, so its work may still run. While this instance keeps the lock, the item is not started again. To be called again later, throw';
+    context.holding.outsideOf(() => context.report(this.#returnedError(effect), this.id));
     await over.promise;
+    endChecks?.();
     offAbort(context.stopped, check);
   }
 
@@ -194,7 +200,7 @@ export class Candidacy<Id extends SpreadId> {
   }
 
   #returnedError(effect: string): unknown {
-    const message = `${this.#subject} has returned while it owned its item, and ${effect}. Repeat the work in a loop, and return only after \`term.signal\` has aborted and the work has stopped`;
+    const message = `${this.#subject} has returned while it owned its item, and ${effect}. Repeat continuous work in a loop, and return only after \`term.signal\` has aborted and the work has stopped`;
     return uncertain(ofLock(this.#name, invalid(message)));
   }
 
