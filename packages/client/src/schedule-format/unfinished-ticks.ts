@@ -6,7 +6,7 @@
  *
  * - `["items", RUN, STEP, KEY_ID, isIncomplete, isPermanent, NAME, CODE, COUNT, [IDS]]`: a step's failures of one kind.
  * - `["run", RUN, NEXT, UNTIL, hasSteps, NAME, CODE, [STEP_IDS]]`: a run has failed. RUN is its fencing token. STEP_IDS
- *   identify the steps that the tick has reached, with their keys, in order.
+ *   identify the steps that the tick has reached up to its first failed one, with their keys, in order.
  * - `["replaced", KEY_ID]`: a later tick has run the step with the same `key`.
  * - `["sealed", RUN]`: a later tick has found this one without a success, after which only a rerun can finish it. Before,
  *   the `runNow()` of a release without these latches could have. Each failed rerun repeats it, so that a read finds it.

@@ -276,6 +276,46 @@ describe('a rerun whose steps differ from those of the failed run', () => {
     expect(done).toEqual(['check 0', 'check 1', 'charge 1']);
   });
 
+  test('keeps to the steps of a forced rerun that has failed', async () => {
+    const { job, done, rerun } = await failedIn(['charge']);
+    job.broken = 'bill';
+    expect((await rerun(['bill'], true)).outcome).toBe('failed');
+    job.broken = undefined;
+    expect([await rerun(['charge']), await rerun(['bill'])]).toMatchObject([REFUSED, { outcome: 'succeeded' }]);
+    expect(done).toEqual(['bill 0', 'bill 1']);
+  });
+
+  test('runs a step that the failure has kept from running, although a `finally` block had one', async () => {
+    const { a, cluster, schedule } = await setUp();
+    const done: string[] = [];
+    let isBroken = true;
+    schedule(a, DAILY, async ({ each }) => {
+      const step = (name: string) =>
+        each(name, [0], { id }, () =>
+          isBroken && name === 'charge' ? Promise.reject(new Error('no')) : done.push(name),
+        );
+      await step('charge')
+        .then(() => step('send'))
+        .finally(() => step('clean'));
+    });
+    await cluster.advance('4s');
+    isBroken = false;
+    expect((await cluster.advanceUntil(a.rerunSchedule('job', WAIT))).outcome).toBe('succeeded');
+    expect(done).toEqual(['clean', 'charge', 'send']);
+  });
+
+  test('knows the steps of all attempts of the function', async () => {
+    const { a, cluster, schedule } = await setUp();
+    const attempts = [['charge', 'send'], ['charge'], ['charge', 'mail']];
+    const body = async ({ each }: Tick) => {
+      for (const step of attempts.shift() ?? []) await each(step, [0], { id }, () => {});
+      if (attempts.length > 0) throw new Error('no summary');
+    };
+    schedule(a, DAILY, body, { retry: { attempts: 2, delay: '1s' } });
+    await cluster.advance('6s');
+    expect(await cluster.advanceUntil(a.rerunSchedule('job', WAIT))).toMatchObject(REFUSED);
+  });
+
   test('is checked for up to 30 steps, and finishes a run that had more', async () => {
     const steps = (count: number) => range(count).map((at) => `step${at}`);
     expect(await (await failedIn(steps(30))).rerun(['new', ...steps(30)])).toMatchObject(REFUSED);

@@ -26,12 +26,16 @@ export class StepBook {
   /** By the name of the step and its `key`. */
   readonly #steps = new Map<string, Step>();
 
+  /** Whether any call has rejected. */
+  hasHadFailure = false;
+
   hasFailed(id: string): boolean {
     return this.#steps.get(id)?.failure !== undefined;
   }
 
   add(id: string, call: SettledCall, failure: Step['failure']): void {
     const { counts, result, seen, listFailure } = call;
+    this.hasHadFailure ||= failure !== undefined;
     const earlier = this.#steps.get(id);
     const left = [...(earlier?.unfinished ?? [])].filter((key) => !seen.has(key));
     const unfinished = new Set([...left, ...call.unfinished]);

@@ -6,9 +6,9 @@ import { closedError, invalid } from '../../errors/errors.ts';
 import { warnOfError } from '../../errors/warnings.ts';
 import { Batch, type StepResult, type TickRun } from './batch.ts';
 import { eachSettingsOf } from './each-arguments.ts';
-import { EarlierSteps } from './earlier-steps.ts';
 import type { FinalFailure } from './failures.ts';
 import { StepBook } from './step-book.ts';
+import { StepOrder } from './step-order.ts';
 
 interface Failure {
   readonly error: unknown;
@@ -16,8 +16,8 @@ interface Failure {
 
 /** The calls of `each` in one run of a tick. The tick must not succeed unless all of them have. */
 export class Steps {
+  readonly order: StepOrder;
   #run: TickRun;
-  readonly #earlierSteps: EarlierSteps;
   /** Of the function's present attempt. */
   #book = new StepBook();
   /** The items that have failed for good: in earlier attempts of the function, so that attempts never multiply, and in all. */
@@ -36,7 +36,7 @@ export class Steps {
 
   constructor(run: TickRun) {
     this.#run = run;
-    this.#earlierSteps = new EarlierSteps(run.stepIds ?? []);
+    this.order = new StepOrder(run.stepIds ?? []);
   }
 
   get results(): readonly StepResult[] {
@@ -138,7 +138,7 @@ export class Steps {
     }
     const { schedule, tick } = this.#run;
     const settings = eachSettingsOf(args);
-    this.#earlierSteps.reach(settings.step, settings.key);
+    this.order.reach(settings.step, settings.key, this.#book.hasHadFailure);
     const [book, id] = [this.#book, JSON.stringify([settings.step, settings.key])];
     // The records of an earlier call may have expired by now.
     const run = book.hasFailed(id) ? { ...this.#run, isRepeat: true } : this.#run;

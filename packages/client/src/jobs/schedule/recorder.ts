@@ -325,9 +325,9 @@ export class Recorder {
   async #listAsUnfinished(tick: number, next: number, result: RunResult | undefined): Promise<void> {
     if (!this.lock.held) return;
     const error = result === undefined ? { name: null, code: null } : errorOfRun(result);
-    const steps = result?.steps ?? [];
+    const { steps = [], stepIds = [] } = result ?? {};
     const isBatch = steps.length > 0 || this.#note.each !== undefined;
-    const facts = { tick, next, run: this.lock.token, error, steps, isBatch, hasFailedBefore: this.#isRunNow };
+    const facts = { tick, next, run: this.lock.token, error, steps, stepIds, isBatch, hasFailedBefore: this.#isRunNow };
     await writeUnfinished(this.#schedule, facts);
   }
 

@@ -39,6 +39,8 @@ export function warnOfSchedule({ core, name }: Schedule, code: WarningCode, pred
 export interface RunResult extends Pick<RanMessage, 'outcome' | 'error' | 'durationMs'> {
   readonly value: unknown;
   readonly steps: readonly StepResult[];
+  /** The steps to which a later rerun must keep. */
+  readonly stepIds: readonly string[];
 }
 
 /** Returns the name and code of an error. Its message is never stored, because it may contain secrets. */
@@ -139,7 +141,7 @@ async function callFunction(schedule: Schedule, lock: HeldLock, run: Run): Promi
   }
   const durationMs = Math.round(timers.now().monotonicMs - startMs);
   publishRun({ name, scheduledAt: dateOf(run.scheduledAt), durationMs, outcome, error, isRunNow: run.isRunNow });
-  return { outcome, value, error, durationMs, steps: steps.results };
+  return { outcome, value, error, durationMs, steps: steps.results, stepIds: steps.order.ids };
 }
 
 /** Whether `close()` can cause this error in a scheduled function whose own signal has not aborted. */
