@@ -43,23 +43,31 @@ function hasBuildTools(): boolean {
 
 async function installLocked(flags: readonly string[]): Promise<number> {
   // pnpm's own records would hide from it what another package manager has removed.
-  if (!hasBuildTools())
-    for (const folder of workspaceFolders())
-      rmSync(join(root, folder, 'node_modules'), { recursive: true, force: true });
+  if (!hasBuildTools()) removeModules();
   // pnpm does not read npm's variables.
   const { npm_config_registry: registry } = process.env;
   // Without --ignore-scripts, `prepare` would build the published package.
   const args = ['install', '--frozen-lockfile', '--ignore-scripts', ...(registry ? [`--registry=${registry}`] : [])];
   // pnpm's output is shown only after a failure.
   const output: Buffer[] = [];
-  const code = await withProgress('installing dependencies', () =>
-    pnpm([...args, ...flags], { onOutput: (chunk) => output.push(chunk) }),
-  );
+  const attempt = () => pnpm([...args, ...flags], { onOutput: (chunk) => output.push(chunk) });
+  const code = await withProgress('installing dependencies', async () => {
+    const first = await attempt();
+    // Another major version of pnpm has installed, and this one does not replace that with a filter.
+    if (first === 0 || !Buffer.concat(output).includes('ERR_PNPM_UNEXPECTED_STORE')) return first;
+    removeModules();
+    output.length = 0;
+    return await attempt();
+  });
   if (code !== 0) {
     process.stderr.write(Buffer.concat(output));
     log('The installation failed. After a change of dependencies, `npm run deps` brings the lockfile up to date.');
   }
   return code;
+}
+
+function removeModules(): void {
+  for (const folder of workspaceFolders()) rmSync(join(root, folder, 'node_modules'), { recursive: true, force: true });
 }
 
 /** Forgets the last installation, so that the next `install` runs again. */
