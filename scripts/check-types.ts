@@ -15,16 +15,7 @@ const KEPT = join(root, 'jepsen-style-tests/releases/types.tar.gz');
 const HANDLES = ['Election', 'Latch', 'LockClient', 'Semaphore', 'WebLockManager', 'OpenDriver', 'ManualDriver'];
 
 /** The kinds of break in this release, each with a text of its upgrade step in the changelog. Empty it after a release. */
-const INTENDED = new Map([
-  [/^OnceOptions\.keep: (?:is now required|no longer accepts undefined)$/, '`once` requires `keep`'],
-  [/\.(?:keep|minHold|lockDelay|for): no longer accepts number$/, 'Seven durations need a unit'],
-  [/^(?:Keyed\S+lease\)?|LimiterOptions\.(?:per|maxHold)): no longer accepts number$/, 'Seven durations need a unit'],
-  [/\.tryAcquire: was removed$|^TryResult: is no longer exported/, '`tryAcquire` is removed'],
-  [/\.(?:strict|trackHolding): was removed$/, '`strict` and `trackHolding`'],
-  [/^(?:EmbedOptions|TestCluster\.embed\(options\))\.onDisconnect: was removed$/, '`embed` refuses `onDisconnect`'],
-  [/^Welcome\.(?:leaseGrace|findsScheduleRecords): was removed$/, '`leaseGrace` and `findsScheduleRecords`'],
-  [/^Disk\.renameFile: is now required$/, '`renameFile`'],
-]);
+const INTENDED = new Map<RegExp, string>([]);
 
 const NODE_TYPES = { types: ['node'], typeRoots: [join(root, 'tools/node_modules/@types')] };
 

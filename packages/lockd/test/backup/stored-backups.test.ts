@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { readSource } from '../../src/backup/recovery-source.ts';
 import { realClock } from '../../src/support/clock.ts';
-import { archivesIn, expectLocksInTable, expectRecords, locksOf, unpack } from '../support/kept-state.ts';
+import { archivesIn, byName, expectLocksInTable, expectRecords, locksOf, unpack } from '../support/kept-state.ts';
 import { withOnlyNode } from '../support/only-node.ts';
 import { runMain } from '../support/run-main.ts';
 
@@ -20,11 +20,17 @@ test.for(archivesIn(KEPT))('lockd recover restores all records and reservations 
   clock.mockRestore();
 
   await withOnlyNode(dataDir, async (client) => {
-    await expectRecords(client, kept);
-    const reserved = [...locksOf(kept, 'keyed'), ...locksOf(kept, 'reserved')].map(({ name }) => name).sort();
+    const kinds = ['keyed', 'reserved', 'limiter/lockd:pause', 'limiter/rate', 'limiter/rate/tokens'];
+    const reserved = kinds.flatMap((kind) => locksOf(kept, kind)).sort(byName);
     expect(await client.list()).toMatchObject(
-      reserved.map((name) => ({ name, holderCount: 0, waiterCount: 0, reservationCount: 1 })),
+      reserved.map(({ name, reservationCount }) => ({
+        name,
+        holderCount: 0,
+        waiterCount: 0,
+        reservationCount: reservationCount || 1,
+      })),
     );
+    await expectRecords(client, kept);
     for (const { name } of locksOf(kept, 'plain')) expect((await client.acquire(name)).token).toBeGreaterThan(index);
   });
 });

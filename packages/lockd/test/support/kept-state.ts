@@ -4,7 +4,9 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { LockClient, NameInfo, ScheduleInfo } from '@lockd/client';
+import type { LimiterOptions, LockClient, NameInfo, ScheduleInfo } from '@lockd/client';
+import { itemOfMark, ROLE_METADATA, summaryOfMark } from '@lockd/client/protocol';
+import { madeUpNameOf, unfinishedNameOf, unfinishedTickOf } from '@lockd/client/schedule-format';
 import { expect, onTestFinished } from 'vitest';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 
@@ -14,6 +16,8 @@ const CHANGING = new Set(['index', 'restMs', 'since', 'isDisconnected']);
 interface Records {
   readonly latches: readonly string[];
   readonly schedules: readonly ScheduleInfo[];
+  /** The options of its limiters. An archive without them has no failed tick, spread or limiter. */
+  readonly limits?: LimiterOptions;
 }
 
 /** Returns the file names of the archives in a folder. Throws if there are none. */
@@ -51,12 +55,22 @@ export function locksOf({ names }: Pick<KeptState, 'names'>, kind: string): Name
   return names.filter(({ name }) => name.endsWith(`: ${kind}`));
 }
 
+export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  return a.name < b.name ? -1 : 1;
+}
+
 /** Checks every holder and waiter, and that the keys of keyed locks still work. */
 export async function expectLocks(client: LockClient, kept: KeptState): Promise<void> {
   expect(await client.list()).toMatchObject(kept.names);
   for (const { name, holders } of locksOf(kept, 'keyed')) {
     const extended = await client.keyed.extend(name, 'the key of this archive', '1h');
     expect(extended.token).toBe(holders[0]?.token);
+  }
+  for (const { name } of locksOf(kept, 'spread')) {
+    const labelsOf = async (lock: string) => (await client.inspect(lock)).holders[0]?.metadata ?? {};
+    expect(summaryOfMark((await labelsOf(name))[ROLE_METADATA.member])).toMatchObject({ count: 2 });
+    const mark = (await labelsOf(`${name}/b/c`))[ROLE_METADATA.item];
+    expect(itemOfMark(`${name}/b/c`, mark)).toEqual({ spread: name, id: 'b/c' });
   }
 }
 
@@ -68,7 +82,7 @@ export function expectLocksInTable(table: LockTable, { names }: KeptState): void
   expect(step.value).toMatchObject(names);
 }
 
-/** Checks the records of jobs, latches and schedules. */
+/** Checks the records of jobs, latches, schedules and limiters. */
 export async function expectRecords(client: LockClient, kept: KeptState): Promise<void> {
   for (const { name } of locksOf(kept, 'plain'))
     expect(await client.once(name.replace(/plain$/, 'once'), { key: 'first', keep: '1d' }, () => {})).toEqual({
@@ -77,7 +91,33 @@ export async function expectRecords(client: LockClient, kept: KeptState): Promis
   for (const name of kept.latches)
     expect(await client.latch(name, { count: 2 }).countDown('second'), 'keys still missing').toBe(0);
   if (kept.schedules.length === 0) return;
-  expect(await client.listSchedules()).toMatchObject(
-    kept.schedules.map(({ name, pattern, lastSuccess }) => ({ name, pattern, lastSuccess })),
+  // The listing is in the order of states, which change with today's date.
+  expect((await client.listSchedules()).toSorted(byName)).toMatchObject(
+    kept.schedules.toSorted(byName).map(({ name, pattern, lastSuccess }) => ({ name, pattern, lastSuccess })),
   );
+  if (kept.limits === undefined) return;
+  for (const { name } of locksOf(kept, 'plain')) {
+    const named = (what: string): string => name.replace(/plain$/, what);
+    await expectFailedTicks(client, kept, named);
+    await expectPausedLimiter(client, named('limiter'), kept.limits);
+  }
+}
+
+async function expectFailedTicks(client: LockClient, kept: KeptState, named: (what: string) => string): Promise<void> {
+  const keysOf = async (name: string) => (await client.inspect(name)).latch?.keys ?? [];
+  const firstTickOf = (name: string) => kept.schedules.find((row) => row.name === name)!.ticks.at(-1)!.scheduledAt;
+  const [failed, madeUp] = [named('failed'), named('made up')];
+  expect(unfinishedTickOf(await keysOf(unfinishedNameOf(failed, firstTickOf(failed))))).toMatchObject({
+    items: [{ step: 'charge', name: 'Error', code: 'E402', count: 1, ids: ['7'] }],
+  });
+  expect(await keysOf(madeUpNameOf(failed, firstTickOf(failed)))).toEqual([]);
+  expect(await keysOf(madeUpNameOf(madeUp, firstTickOf(madeUp)))).toEqual(['succeeded']);
+  expect(await keysOf(`${named('schedule')}/lockd:resumed`)).toHaveLength(1);
+}
+
+async function expectPausedLimiter(client: LockClient, name: string, limits: LimiterOptions): Promise<void> {
+  await expect(client.limiter(name, limits).run({ cost: { tokens: 1 }, wait: 0 }, () => {})).rejects.toMatchObject({
+    code: 'LOCKD_BUSY',
+    message: expect.stringContaining('paused'),
+  });
 }
