@@ -144,11 +144,34 @@ describe('in every form of a call to mysql2', () => {
   test.each([
     'begin',
     '\n\tSTART TRANSACTION',
+    'BEGIN WORK ;',
+    'begin; DO 1',
+    'start /* a */ transaction read only',
+    "/* it's\n */ -- it's\n# it's\nBEGIN",
+    "begin /*traceparent='00-1'*/",
+    'begin -- a',
+  ])('%j is refused before it is sent', async (sql) => {
+    for (const send of FORMS) {
+      let refusal: unknown;
+      const texts = await textsOf('mysql', seat, async (db) => {
+        refusal = await send(db, sql).catch(String);
+        await decline();
+      });
+      expect(refusal).toContain('has begun a second transaction');
+      expect(texts).toEqual(await textsOf('mysql', seat, decline));
+    }
+  });
+
+  test.each([
+    'BEGIN NOT ATOMIC DO 1; END',
+    'BEGIN /*M! NOT ATOMIC DO 1; END */',
+    'BEGIN -- ;\nNOT ATOMIC END',
+    'DO 0;\n\tstart transaction',
     'COMMIT',
     'ROLLBACK WORK AND CHAIN',
     'ROLLBACK /* TO a */',
     'EXECUTE prepared',
-    "/* it's\n */ -- it's\n# it's\nBEGIN",
+    "/* it's\n */ -- it's\n# it's\nCOMMIT",
     '/*!40101 BEGIN */',
     '/*M!100100 BEGIN */',
     '/*!99999 DO 1 */ BEGIN',
@@ -172,6 +195,8 @@ describe('in every form of a call to mysql2', () => {
     'DELETE FROM shifts WHERE\nstart < now();',
     "DELETE FROM notes WHERE `a;begin` IN ('it''s; begin', \"; commit\")",
     '/* ; BEGIN */ DO 1 -- ; BEGIN',
+    '/* a */ SELECT 1 AS /* b */ begin',
+    '# begin;\nDO 1',
   ])('the guard does not repeat after %j', async (sql) => {
     expect(await countsAfter(sql)).toEqual(new Set([13]));
   });

@@ -639,8 +639,34 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
 
   if (isPg) return;
 
+  test.each(['begin', 'START TRANSACTION READ WRITE', '/* traced */ BEGIN WORK;', `BEGIN; ${add(2)}; COMMIT`])(
+    '%j is refused and commits nothing, whether the function throws or continues',
+    async (sql) => {
+      const throwing = (db: Connection) => db.query(add(1)).then(() => db.query(sql));
+      for (const fn of [throwing, sending(add(1), sql, add(2), 'COMMIT')]) {
+        await expect(run(fn)).rejects.toMatchObject({
+          outcome: 'not-applied',
+          message: expect.stringContaining('second transaction'),
+        });
+        expect(await sales()).toEqual([]);
+      }
+    },
+  );
+
+  test.each(['ANALYZE TABLE seats', 'COMMIT AND CHAIN'])(
+    'a BEGIN after %s is reported with an unknown outcome, because a part is committed',
+    async (sql) => {
+      await expect(run(sending(add(1), sql, 'BEGIN'))).rejects.toMatchObject({ outcome: 'unknown' });
+      expect(await sales()).toEqual([1]);
+    },
+  );
+
+  test.runIf(name === 'MariaDB')('a compound statement that starts with BEGIN commits', async () => {
+    await run((db) => db.query(`BEGIN NOT ATOMIC ${add(1)}; END`));
+    expect(await sales()).toEqual([1]);
+  });
+
   test.each<[string, (db: mysql.PoolConnection) => Promise<unknown>, number[]]>([
-    ['BEGIN, which commits implicitly', (db) => db.query('BEGIN'), [1]],
     ['a schema change', (db) => db.query('DROP TABLE IF EXISTS absent'), [1]],
     ['beginTransaction()', (db) => db.beginTransaction(), []],
     ['commit()', (db) => db.commit(), []],
@@ -661,12 +687,12 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     ['CHECK TABLE seats', ['SELECT 1']],
     ['SELECT 1', [`CHECK TABLE seats; ${add(2)}`]],
     ['SELECT 1', [`DROP TABLE IF EXISTS absent; ${add(2)}; COMMIT`]],
-    ['START TRANSACTION', [add(2), 'COMMIT']],
-    ['START TRANSACTION READ WRITE', [add(2), add(3), 'COMMIT']],
+    ['DO 0; START TRANSACTION', [add(2), 'COMMIT']],
+    ['DO 0; START TRANSACTION READ WRITE', [add(2), add(3), 'COMMIT']],
     ['COMMIT AND CHAIN', [add(2), 'ANALYZE TABLE seats']],
     ["DO ';'; /* again */ begin", [add(2), 'COMMIT']],
     ['/*!40101 START TRANSACTION READ WRITE */', [add(2), 'COMMIT']],
-    ['START TRANSACTION READ WRITE; SELECT absent', [add(2), 'COMMIT']],
+    ['COMMIT AND CHAIN; SELECT absent', [add(2), 'COMMIT']],
   ])('after %s, a former holder commits nothing with %j', async (first, later) => {
     const own = { name: `${first} ${later.join()}`, token: 1 };
     const errors: unknown[] = [];
@@ -729,7 +755,7 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
   test.each([
     ['SELECT 1', undefined, [1, 2]],
     ["PREPARE nothing FROM 'DO 0'; EXECUTE nothing", undefined, [1, 2]],
-    ['START TRANSACTION', 'LOCKD_INVALID', [1]],
+    ['COMMIT AND CHAIN', 'LOCKD_INVALID', [1]],
   ])('in a database without the fence table, a write after %s commits only if it is fenced', async (sql, code, ids) => {
     const result = await run(async (db) => {
       for (const each of [add(1), 'USE information_schema', sql, 'INSERT INTO test.sales VALUES (2)', 'USE test'])
@@ -828,10 +854,9 @@ describe.each(SERVERS)('fence.transaction() in %s', { tags: 'thorough' }, (name)
     expect([verdict, await sales()]).toEqual([false, [1]]);
   });
 
-  test('a conflict at the fence after BEGIN is not retryable, because the first part is committed', async () => {
+  test('a conflict at the fence after a restart is not retryable, because the first part is committed', async () => {
     const error = await run(async (db) => {
-      for (const sql of [add(1), 'SET innodb_lock_wait_timeout = 1', 'START TRANSACTION READ WRITE'])
-        await db.query(sql);
+      for (const sql of [add(1), 'SET innodb_lock_wait_timeout = 1', 'COMMIT AND CHAIN']) await db.query(sql);
       await other.begin('READ COMMITTED');
       await fence.guard(lock, other.query);
       await db.query(add(2)).catch(ignore);
