@@ -94,7 +94,10 @@ export interface SlotFile {
 
 export interface FileSink {
   write(bytes: Uint8Array): Promise<void>;
-  /** Publishes the file under its name. Both content and directory entry are durable when the promise resolves. */
+  /**
+   * Publishes the file under its name. Both content and directory entry are durable when the promise resolves. A
+   * rejection needs no `abort`.
+   */
   commit(): Promise<void>;
   abort(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { type FileHandle, open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
@@ -60,6 +60,20 @@ test('a file that overwrites another writes only the pages that differ', async (
     [19, 1],
   ]);
   expect([readdirSync(directory), readFileSync(join(directory, 'new')).equals(content)]).toEqual([['new'], true]);
+});
+
+test('a snapshot whose sync fails leaves no file, and no open handle for the garbage collector to crash on', async () => {
+  const storage = levelStorage(directory, realClock);
+  await storage.recover();
+  onTestFinished(() => storage.close());
+  const sink = await storage.createSnapshot({ index: logIndex(1), term: term(1), configuration: NO_MEMBERS });
+  await using handle = await open(process.execPath);
+  const sync = vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, 'sync');
+  onTestFinished(() => sync.mockRestore());
+  sync.mockRejectedValueOnce(Object.assign(new Error('no space left on device'), { code: 'ENOSPC' }));
+  await expect(sink.commit({ replaceLog: true })).rejects.toMatchObject({ code: 'STORAGE_FULL' });
+  expect(sync.mock.contexts).toMatchObject([{ fd: -1 }]);
+  expect(readdirSync(directory).filter((name) => name.startsWith('snapshot-'))).toEqual([]);
 });
 
 test('a file that was written in one go is not taken for an earlier file with the same inode number', async (context) => {
