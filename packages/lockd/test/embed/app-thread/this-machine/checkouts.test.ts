@@ -36,6 +36,8 @@ test.each([
   ['a working tree inside another', 1, ['a git', 'a/trees/b git']],
   ['a working tree beside production', 1, ['a git production', 'b git']],
   ['production beside staging', 1, ['a copy staging', 'b copy production']],
+  ['production beside prod', 1, ['a copy prod', 'b copy production']],
+  ["tests beside a developer's server", 1, ['a git local', 'b git test']],
   ['a script without NODE_ENV in a new release', 0, ['v1 copy production', 'v2 copy']],
   ['a build inside its working tree', 0, ['a git development', 'a/build copy production']],
   ['another NODE_ENV in one folder', 0, ['a copy development', 'a copy production']],
@@ -45,9 +47,15 @@ test.each([
   expect(warnings).toEqual(Array(count).fill(expect.stringMatching(/^"shop" in .* with its checkout in /)));
 });
 
-test.each(['staging', 'test', 'development'])('a %s checkout beside production is refused', async (environment) => {
+test.each([
+  ['staging', 'production'],
+  ['test', 'production'],
+  ['development', 'production'],
+  ['test', 'prod'],
+  ['staging', 'prod-eu'],
+])('a %s checkout beside one with NODE_ENV=%s is refused', async (environment, production) => {
   const { root, records, startIn } = setUp();
-  await startIn('a copy production');
+  await startIn(`a copy ${production}`);
   const { message } = (await startIn(`b copy ${environment}`).catch((error: unknown) => error)) as Error;
   expect(message).toContain(`production checkout in ${join(root, 'a')}`);
   expect(readdirSync(records)).toHaveLength(1);
@@ -61,7 +69,7 @@ test('the warning names the shared data directory, because the ports may differ'
   expect(warnings).toEqual([including(`has used the data directory ${dataDir} `)]);
 });
 
-const DEPLOYED = ['copy', 'copy production', 'git production', 'git staging'];
+const DEPLOYED = ['copy', 'copy production', 'git production', 'git prod', 'git staging'];
 
 test.each(DEPLOYED)('slow deploys, a rollback and a failed deploy (%s) cause no warning', async (kind) => {
   const { records, warnings, startIn, pass } = setUp();

@@ -1,17 +1,10 @@
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import url from 'node:url';
 import { describe, expect, test, vi } from 'vitest';
 import { parseOptions } from '../../../../src/embed/app-thread/options.ts';
 import { refuseOtherProject } from '../../../../src/embed/app-thread/this-machine/project.ts';
-import {
-  including,
-  processWarnings,
-  replaceBuiltin,
-  stubContainer,
-  temporaryDirectory,
-  volumeAt,
-} from '../../helpers.ts';
+import { including, replaceBuiltin, stubContainer, temporaryDirectory, volumeAt } from '../../helpers.ts';
 
 function setUp() {
   stubContainer(undefined);
@@ -90,7 +83,7 @@ describe('two git clones with one name', () => {
     const refusal = await refusalOf('staging shop');
     expect(refusal).toContain(`the git clone in ${join(root, 'live')}`);
     expect(refusal).toMatch(/`port: process\.env\.LOCKS_PORT`, with LOCKS_PORT=7100 .* LOCKS_PORT=\d{5}/);
-    expect(refusal.match(/port: \d+|delete/g)).toEqual(['port: 7100']);
+    expect(refusal.match(/port: \d+/g)).toEqual(['port: 7100']);
     start('staging shop', { port: 7100 });
     start('live shop');
     expect(readFileSync(join(dataDir, 'project'), 'utf8')).toBe(record);
@@ -107,6 +100,44 @@ describe('two git clones with one name', () => {
     clone(...clones);
     start('a shop');
     expect(await refusalOf('b shop')).toBe('none');
+  });
+
+  /** Takes the starts as `FOLDER NODE_ENV`, and resolves to the folders that were refused. */
+  async function refusedOf(starts: readonly string[]): Promise<string[]> {
+    const { clone, refusalOf } = setUp();
+    const refused = [];
+    for (const [folder = '', environment] of starts.map((start) => start.split(' '))) {
+      clone(folder);
+      vi.stubEnv('NODE_ENV', environment);
+      if ((await refusalOf(`${folder} shop`)) !== 'none') refused.push(folder);
+    }
+    return refused;
+  }
+
+  test.each(['test', 'development'])(
+    'one that has only run with NODE_ENV=%s leaves the directory to the first deployed one',
+    async (environment) => {
+      const starts = [`a ${environment}`, 'b production', `a ${environment}`, 'c staging', 'a production'];
+      expect(await refusedOf([...starts, 'b production'])).toEqual(['c', 'a']);
+    },
+  );
+
+  test.each([[['a']], [['a test', 'a']], [['a test', 'a production']], [['a production', 'a test']]])(
+    'one that may be deployed, after the starts %j, keeps the directory',
+    async (starts) => {
+      expect(await refusedOf([...starts, 'b production'])).toEqual(['b']);
+    },
+  );
+
+  test('the refusal names the file whose deletion passes the directory to the second', async () => {
+    const { dataDir, start, clone, refusalOf } = setUp();
+    vi.stubEnv('NODE_ENV', 'production');
+    clone('old', 'live');
+    start('old shop');
+    const [, file = ''] = (await refusalOf('live shop')).split('If the first clone no longer uses this port, delete ');
+    expect(file).toBe(join(dataDir, 'project'));
+    rmSync(file);
+    expect([await refusalOf('live shop'), await refusalOf('old shop')]).toEqual(['none', including('git clone')]);
   });
 
   test('a moved clone keeps the directory, and the second is refused there too', async () => {
@@ -183,16 +214,6 @@ test('containers that mount one volume share it on purpose', () => {
   expect(() => start('b worker')).toThrow('default port');
   vi.stubEnv('XDG_STATE_HOME', dataDir);
   expect(() => start('b worker')).not.toThrow();
-});
-
-test('only the application that a directory names can become its project', () => {
-  const { dataDir, start } = setUp();
-  const warnings = processWarnings();
-  writeFileSync(join(dataDir, 'application'), 'shop\n');
-  start('b blog');
-  expect(warnings).toEqual([including('records of "shop"')]);
-  start('a shop');
-  expect(() => start('b blog')).toThrow('records of "shop" in');
 });
 
 test('a damaged record names its file', () => {

@@ -312,13 +312,17 @@ describe('mistakes', () => {
   });
 
   test.each([
-    [{ NODE_ENV: 'test' }, /^none$/],
+    [{ NODE_ENV: 'test', CI: 'true' }, /^none$/],
+    [{ NODE_ENV: 'test', VITEST: 'true' }, /^none$/],
+    [{ NODE_ENV: 'test', JEST_WORKER_ID: '1' }, /^none$/],
     [{ NODE_TEST_CONTEXT: 'child-v8' }, /^none$/],
-    [{ CI: 'true' }, /In tests, set NODE_ENV=test/],
-    [{ NODE_ENV: 'development' }, /In tests, set NODE_ENV=test/],
+    [{ NODE_ENV: 'test' }, /In automated tests, set NODE_ENV=test and CI=true/],
+    [{ CI: 'true' }, /In automated tests/],
+    [{ NODE_ENV: 'development' }, /In automated tests/],
     [{ NODE_ENV: 'production', CI: 'true' }, /instead of embed\. Otherwise confirm/],
   ])('a pod with %j gets the refusal %s', async (variables, refusal) => {
-    for (const [name, value] of Object.entries({ NODE_ENV: '', KUBERNETES_SERVICE_HOST: 'set', ...variables }))
+    for (const name of ['NODE_ENV', 'CI', 'VITEST', 'JEST_WORKER_ID', 'NODE_TEST_CONTEXT']) vi.stubEnv(name, '');
+    for (const [name, value] of Object.entries({ KUBERNETES_SERVICE_HOST: 'set', ...variables }))
       vi.stubEnv(name, value);
     const outcome = Promise.resolve(parseOptions({ peers: 'this-machine' }).settings).then(refusePlatform);
     expect(await outcome.then(() => 'none', String)).toMatch(refusal);
