@@ -26,6 +26,7 @@ export { type JsonValue, parseJsonc } from './settings/jsonc.ts';
 export { listed, parseSettings, settingIn, variableName, withoutQuotes } from './settings/settings-file.ts';
 export { type TokenLine, tokenLinesIn, tokensIn } from './settings/tokens.ts';
 export { metadataWords, printable, printableJson, shortened } from './support/printable.ts';
+export { lockdCommand, shellWord } from './support/shell-word.ts';
 export { thrownText } from './support/thrown.ts';
 export { warn, warnOnce } from './warnings/warn.ts';
 export type { WarningCode } from './warnings/warning-codes.ts';

@@ -1,4 +1,4 @@
-import { printable } from '@lockd/client/portable';
+import { lockdCommand } from '@lockd/client/portable';
 import { withGrace } from '@lockd/client/protocol';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { durationText } from '../support/duration-text.ts';
@@ -81,7 +81,7 @@ export function keyedReservations(
   return [
     ...(longestKeyedLeaseMs === undefined ? [] : ['Each keyed lock stays reserved for its full lease.']),
     ...withoutExpiry.map(
-      (name) => `This lock had no expiry, and is reserved until lockd release --force: ${printable(name, 'name')}`,
+      (name) => `This lock had no expiry, and is reserved until you run: ${lockdCommand('release', name, '--force')}`,
     ),
   ];
 }

@@ -1,3 +1,4 @@
+import { lockdCommand } from '@lockd/client/portable';
 import type { AdminAnswer } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import {
@@ -59,7 +60,7 @@ export class TransferLeader implements Operation {
       const voters = status.configuration.voters.join(', ');
       if (role === undefined) return refused('unknown-member', `${to} is not a member: the voters are ${voters}`);
       if (role === 'learner')
-        return refused('not-a-voter', `${to} is a learner: promote it first (lockd member promote ${to})`);
+        return refused('not-a-voter', `${to} is a learner: promote it first (${lockdCommand('member promote', to)})`);
       if (!isReachable(cluster, to)) return refused('not-connected', `${to} is not connected to the leader`);
       if (isStalled(cluster, to))
         return refused('not-caught-up', `${to} is not storing new log entries: see lockd status`);

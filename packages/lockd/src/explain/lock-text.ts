@@ -3,12 +3,11 @@
  * too.
  */
 
-import { metadataWords, printable } from '@lockd/client/portable';
+import { lockdCommand, metadataWords, printable } from '@lockd/client/portable';
 import { type BlockedBy, type HolderInfo, type NameInfo, type ReservationInfo } from '@lockd/client/protocol';
 import { HOLD_METADATA, isScheduleRecord, noteOf } from '@lockd/client/schedule-format';
 import { counted } from '../support/counted.ts';
 import { durationText, elapsedText } from '../support/duration-text.ts';
-import { shellWord } from '../support/shell-word.ts';
 import { isUnused, type LimiterState, type LockReader, limiterPartOf, readLimiter } from './limiter-state.ts';
 import { explainLimiter } from './limiter-text.ts';
 import { type LockRole, roleOf, roleOfOwner, roleText } from './lock-role.ts';
@@ -330,11 +329,12 @@ export function hasScheduleRecords({ completions = [] }: Pick<NameInfo, 'complet
 
 function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {
   const sentences: string[] = [];
+  const [latest] = completions;
   // Skip the completion records of a schedule, because `explainSchedule` describes them.
-  if (completions.length > 0 && !hasScheduleRecords({ completions })) {
+  if (latest !== undefined && !hasScheduleRecords({ completions })) {
     const keys = completions.slice(0, KEYS_SHOWN).map(({ key }) => key);
     sentences.push(
-      `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. To let one run again, use lockd reset --key KEY ${operandOf(name)}.`,
+      `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. ${lockdCommand('reset', name, '--key', latest.key)} lets ${completionCount > 1 ? 'the latest' : 'it'} run again.`,
     );
   }
   if (latch !== undefined) {
@@ -371,11 +371,11 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
   const reservation = reservations.find(({ why }) => why !== 'minHold') ?? reservations[0];
   const { [HOLD_METADATA.purpose]: purpose, ...statement } = reservation?.metadata ?? {};
   if (purpose === 'pause')
-    return `Nobody holds ${name}. A pause keeps it reserved (${metadataWords(statement).join(', ')}); lockd schedules resume ${operandOf(info.name)} ends the pause.`;
+    return `Nobody holds ${name}. A pause keeps it reserved (${metadataWords(statement).join(', ')}); ${lockdCommand('schedules resume', info.name)} ends the pause.`;
   if (reservation !== undefined) {
     // Warn for every kind of reservation, because below cluster level 3, the waiting period after a forced release
     // cannot be told from an ordinary `minHold`.
-    return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${causeOf(reservation)}; lockd release --force ${operandOf(info.name)} removes the reservation. Do that only if the former holder has stopped working.`;
+    return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${causeOf(reservation)}; ${lockdCommand('release', info.name, '--force')} removes the reservation. Do that only if the former holder has stopped working.`;
   }
   return info.waiterCount > 0 || info.latchWaiterCount !== undefined ? `Nobody holds ${name}.` : `${name} is free.`;
 }
@@ -403,11 +403,6 @@ function reservationsBeside({ reservations = [], reservationCount = reservations
   const subject =
     count === 1 ? 'a reservation of a former holder. It' : `${count} reservations of former holders. The first`;
   return ` It also has ${subject} stays ${reservedText(first)} because of ${causeOf(first)}.`;
-}
-
-/** Returns the name as the last argument of a command line. */
-export function operandOf(name: string): string {
-  return `${name.startsWith('-') ? '-- ' : ''}${shellWord(name)}`;
 }
 
 function leaseOf({ isKeyed, restMs }: HolderInfo): string {

@@ -1,17 +1,17 @@
 /** Words for what failed ticks have left undone. The CLI and the dashboard share them, so this must run in a browser. */
-import { printable } from '@lockd/client/portable';
+import { lockdCommand, printable } from '@lockd/client/portable';
 import type { FailedItems } from '@lockd/client/schedule-format';
 import { errorText, relativeText } from './schedule-text.ts';
 import type { OpenTick, PendingRerun, UnfinishedState } from './unfinished-state.ts';
 
 /** The form in which `--tick` is the same in every time zone. */
-export function tickText(tick: number): string {
+function tickText(tick: number): string {
   // oxlint-disable-next-line no-restricted-globals -- It only converts a time.
   return new Date(tick).toISOString();
 }
 
-export function rerunCommand(tick: number): string {
-  return `lockd schedules rerun NAME --tick ${tickText(tick)}`;
+export function rerunCommand(name: string, tick: number): string {
+  return lockdCommand('schedules rerun', name, '--tick', tickText(tick));
 }
 
 /** Describes the error of failed items like `HttpError (code 402), not retried`. */
@@ -64,13 +64,14 @@ export function olderText(older: readonly number[]): string {
 
 /** Returns the lines of `lockd why`. */
 export function explainUnfinished(
+  name: string,
   { ticks, older, requests }: UnfinishedState,
   nowMs: number,
   timeText: (wallMs: number) => string,
 ): string[] {
   return [
     ...ticks.flatMap((tick) => [
-      `The tick due at ${timeText(tick.scheduledAt)} is unfinished. Until ${timeText(tick.until)}, ${rerunCommand(tick.scheduledAt)} runs ${tick.hasSteps ? 'the rest' : 'it again'}.`,
+      `The tick due at ${timeText(tick.scheduledAt)} is unfinished. Until ${timeText(tick.until)}, ${rerunCommand(name, tick.scheduledAt)} runs ${tick.hasSteps ? 'the rest' : 'it again'}.`,
       ...failureLines(tick).map((line) => `  ${line}`),
     ]),
     ...(older.length > 0 ? [olderText(older)] : []),

@@ -1,3 +1,4 @@
+import { lockdCommand } from '@lockd/client/portable';
 import { MIN_FREE_BYTES } from '@lockd/raft/system';
 import type { SeenCopy } from '../peers/peer-links.ts';
 
@@ -23,7 +24,7 @@ export function spaceRemedy(dataDir: string): string {
  * only while a majority serves. Without a majority, this directory may have the last copy.
  */
 export function damageRemedy(name: string, dataDir: string): string {
-  return `While lockd status shows a leader, and ${name} runs nowhere else: stop this node, move ${dataDir} away, start it again, and run: lockd member replace ${name}. If there is no leader, leave the directory in place and restart the other nodes first. ${QUORUM_LOSS_REMEDY}`;
+  return `While lockd status shows a leader, and ${name} runs nowhere else: stop this node, move ${dataDir} away, start it again, and run: ${lockdCommand('member replace', name)}. If there is no leader, leave the directory in place and restart the other nodes first. ${QUORUM_LOSS_REMEDY}`;
 }
 
 /**
@@ -35,7 +36,7 @@ export function singleNodeRemedy(dataDir: string): string {
 
 /** Returns the advice for a member that has started without its data. */
 export function emptyRemedy(name: string, dataDir: string): string {
-  return `${dataDir} was empty. If the data of ${name} is elsewhere, such as on an unmounted disk, restart it with that data. If the data is lost and lockd status shows a leader, run: lockd member replace ${name}`;
+  return `${dataDir} was empty. If the data of ${name} is elsewhere, such as on an unmounted disk, restart it with that data. If the data is lost and lockd status shows a leader, run: ${lockdCommand('member replace', name)}`;
 }
 
 /**
@@ -43,7 +44,7 @@ export function emptyRemedy(name: string, dataDir: string): string {
  * new address.
  */
 export function movedRemedy(name: string): string {
-  return `If this is a copy, stop it. If ${name} was moved here, and runs nowhere else, start it with --moved, or run: lockd member add ${name} --peer HOST:PORT`;
+  return `If this is a copy, stop it. If ${name} was moved here, and runs nowhere else, start it with --moved, or run: ${lockdCommand('member add', name, '--peer', 'HOST:PORT')}`;
 }
 
 /** Returns the advice for an only voter whose data directory may be a copy. */
@@ -60,7 +61,9 @@ export const BOOTSTRAP_REMEDY =
 /** Describes a node that has connected with a copy of a member's data directory, and what to do about it. */
 export function describeCopy({ name, client, isOriginalThere }: SeenCopy, isInstance: boolean): string {
   const where = client ?? 'an unknown address';
-  const ifMoved = isInstance ? '' : `, or, if ${name} was moved there, run: lockd member add ${name} --peer HOST:PORT`;
+  const ifMoved = isInstance
+    ? ''
+    : `, or, if ${name} was moved there, run: ${lockdCommand('member add', name, '--peer', 'HOST:PORT')}`;
   return isOriginalThere
     ? `a copy of the data directory of ${name} was started at ${where}, and is refused: stop it`
     : `${name} is unreachable, but a node with its data directory runs at ${where} and is not serving: stop it if it is a copy${ifMoved}`;

@@ -1,4 +1,4 @@
-import { printable } from '@lockd/client/portable';
+import { lockdCommand, printable } from '@lockd/client/portable';
 import type { Quarantine, RecoveryStanding, Standing } from '@lockd/raft/node';
 import { counted } from '../support/counted.ts';
 
@@ -63,6 +63,6 @@ function sortsFirst(one: Side, other: Side): boolean {
 export function quarantineRemedy(cause: string | undefined, name: string, dataDir: string): string {
   const clear = `stop this node, move ${dataDir} away`;
   return cause === 'bootstrapped-again'
-    ? `To rejoin that cluster, ${clear}, start it with --join instead of --initial-cluster, and run: lockd member replace ${name}`
-    : `Run lockd recover on one machine only. To join the other cluster, ${clear}, start it with an empty data directory, and run: lockd member promote ${name} --wait (lockd member replace ${name} if it is a voter there). If the other cluster is the wrong one, stop all its nodes and recover again`;
+    ? `To rejoin that cluster, ${clear}, start it with --join instead of --initial-cluster, and run: ${lockdCommand('member replace', name)}`
+    : `Run lockd recover on one machine only. To join the other cluster, ${clear}, start it with an empty data directory, and run: ${lockdCommand('member promote', name, '--wait')} (${lockdCommand('member replace', name)} if it is a voter there). If the other cluster is the wrong one, stop all its nodes and recover again`;
 }

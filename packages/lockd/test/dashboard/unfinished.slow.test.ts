@@ -18,7 +18,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of a tick with failed items', { t
     await page.getByRole('link', { name: 'billing/invoices' }).click();
     const card = page.locator('section', { has: page.getByRole('heading', { name: 'Unfinished ticks' }) });
     await card.getByText('charge: 2 failed with Error (code E402), which is not retried: c2, "<b>').waitFor();
-    expect(await card.textContent()).toContain(`lockd schedules rerun NAME --tick ${due.toISOString()}`);
+    expect(await card.textContent()).toContain(`lockd schedules rerun billing/invoices --tick ${due.toISOString()}`);
     await job.stop();
     await client.rerunSchedule('billing/invoices');
     await card.getByText('waits for an instance to start it').waitFor();

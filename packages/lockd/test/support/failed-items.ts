@@ -1,11 +1,15 @@
-import { connect } from '@lockd/client';
+import { connect, type LockClient } from '@lockd/client';
 import { until } from '@lockd/testkit';
 import { onTestFinished } from 'vitest';
 
-/** Schedules `billing/invoices`, whose only tick fails for two items until `repair()`. */
 export async function failInvoices(options: Parameters<typeof connect>[0]) {
   const client = await connect(options);
   onTestFinished(() => client.close());
+  return await failInvoicesOf(client);
+}
+
+/** Schedules `billing/invoices`, whose only tick fails for two items until `repair()`. */
+export async function failInvoicesOf(client: LockClient) {
   let isBroken = true;
   const due = new Date(Math.ceil(Date.now() / 1000) * 1000 + 1000);
   const pattern = `${due.getUTCSeconds()} ${due.getUTCMinutes()} ${due.getUTCHours()} * * *`;

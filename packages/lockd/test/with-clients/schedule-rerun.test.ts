@@ -40,7 +40,7 @@ async function failedTick(pattern = DAILY, options: ScheduleOptions = {}, key?: 
     const [info, nowMs] = [await operator.inspect(name), cluster.date.getTime()];
     const report = scheduleOf(info, nowMs);
     const state = report && (await readUnfinished(info, report, await row(), operator, nowMs));
-    return { ...state, text: state && explainUnfinished(state, nowMs, String).join('\n') };
+    return { ...state, text: state && explainUnfinished(info.name, state, nowMs, String).join('\n') };
   };
   return { ...scene, broken, done, work, job, startOn, operator, name, rerun, row, why };
 }

@@ -1,12 +1,12 @@
 /** Helps a user who has left out --peers. */
 import { readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { shellWord } from '@lockd/client/portable';
 import { defaultDataDir, hasIdentity } from '../../embed/app-thread/directory.ts';
 import { directoryOfPort } from '../../embed/app-thread/this-machine/port-record.ts';
 import { THIS_MACHINE, THIS_MACHINE_PORT } from '../../embed/discovery/peers.ts';
 import { accountHome, lockdDirectoryIn } from '../../storage/places.ts';
 import { isListening } from '../../support/listening.ts';
-import { shellWord } from '../../support/shell-word.ts';
 import { printError } from '../common/output.ts';
 import { DEFAULT_ENDPOINTS, type Settings } from '../common/settings.ts';
 

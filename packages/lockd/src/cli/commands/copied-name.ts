@@ -1,6 +1,5 @@
 import type { LockClient, NameInfo } from '@lockd/client';
-import { printable } from '@lockd/client/portable';
-import { shellWord } from '../../support/shell-word.ts';
+import { printable, shellWord } from '@lockd/client/portable';
 import { printError } from '../common/output.ts';
 
 /**

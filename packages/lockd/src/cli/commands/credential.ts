@@ -1,8 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import { printableJson } from '@lockd/client/portable';
+import { printableJson, shellWord } from '@lockd/client/portable';
 import { PREFIX_RIGHTS } from '../../security/credential.ts';
 import { AccessFileError, hashOf, parseAccessFile } from '../../security/parse-access-file.ts';
-import { shellWord } from '../../support/shell-word.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';

@@ -1,10 +1,10 @@
 import type { NameInfo } from '@lockd/client';
-import { printable } from '@lockd/client/portable';
+import { lockdCommand, printable } from '@lockd/client/portable';
 import { HOLD_METADATA, noteOf, tickRecordType } from '@lockd/client/schedule-format';
 import { limiterPartOf } from '../../explain/limiter-state.ts';
 import { limiterPartText } from '../../explain/limiter-text.ts';
 import { roleOf, roleText } from '../../explain/lock-role.ts';
-import { hasScheduleRecords, isBreak, keyList, operandOf, RECOVERED, reservedText } from '../../explain/lock-text.ts';
+import { hasScheduleRecords, isBreak, keyList, RECOVERED, reservedText } from '../../explain/lock-text.ts';
 import { ownerText } from '../../explain/owner-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { counted } from '../../support/counted.ts';
@@ -62,7 +62,7 @@ function stateOf(info: NameInfo): string {
     reservations: [reservation] = [],
   } = info;
   const part = limiterPartOf(info);
-  if (part !== undefined) return `${limiterPartText(part)}; for its state, use lockd why ${operandOf(part.limiter)}`;
+  if (part !== undefined) return `${limiterPartText(part)}; for its state, use ${lockdCommand('why', part.limiter)}`;
   const role = roleOf(info);
   const waiting = `${waiterCount} waiting${role === undefined ? '' : `, ${roleText(role)}`}`;
   if (holder === undefined) return `${reservation === undefined ? 'free' : reservedText(reservation)}, ${waiting}`;
@@ -121,7 +121,7 @@ function describeJobs({
     return `  key ${printable(key, 'name')} completed${age}, kept for another ${durationText(restMs)}`;
   });
   if (isSchedule)
-    lines.push(`  it has records of a schedule, which -o json lists. For its runs, use lockd why ${operandOf(name)}`);
+    lines.push(`  it has records of a schedule, which -o json lists. For its runs, use ${lockdCommand('why', name)}`);
   else if (completionCount > completions.length)
     lines.push(`  not shown: ${counted(completionCount - completions.length, 'older key')}`);
   if (latch !== undefined)

@@ -1,4 +1,4 @@
-import { printable, printableJson, withoutSecrets } from '@lockd/client/portable';
+import { lockdCommand, printable, printableJson, withoutSecrets } from '@lockd/client/portable';
 import type { AdminAnswer } from '@lockd/client/protocol';
 import { clientUrl, clientUrlProblem, hostPortProblem } from '../../config/addresses.ts';
 import { pause, realClock } from '../../support/clock.ts';
@@ -64,7 +64,7 @@ export async function addMember(name: string, settings: Settings): Promise<numbe
     answer,
     answer['role'] === 'voter'
       ? `${name} is already a voter. Its peer address is now ${String(answer['peer'])}.`
-      : `${name} is a ${String(answer['role'])}. If it is not running yet, start it with --join. Then run: lockd member promote ${name} --wait`,
+      : `${name} is a ${String(answer['role'])}. If it is not running yet, start it with --join. Then run: ${lockdCommand('member promote', name, '--wait')}`,
   );
 }
 
@@ -111,7 +111,7 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
   const remedy = `stop and disable it, start a node with an empty data directory at ${shownAddress(peer)}, and repeat this command`;
   if (settings.flag('learner')) {
     const doubt = `the former ${name} was still connected, and may rejoin. If it still runs, ${remedy}`;
-    const words = `${name} is a learner. To promote it, run: lockd member promote ${name} --wait`;
+    const words = `${name} is a learner. To promote it, run: ${lockdCommand('member promote', name, '--wait')}`;
     return conclude(settings, member?.reachable === true ? { ...added, warning: doubt } : added, words);
   }
   const answer = await promote(name, settings, true);
@@ -132,7 +132,7 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
     if (typeof member?.peer === 'string' && (advertised ?? member.peer) === member.peer) {
       await askCluster(settings, 'member-add', { name, peer: member.peer, client: member.client });
       if (advertised === undefined)
-        message += `. This command has restored its address, ${shownAddress(member.peer)}. If the node has moved with its data, run: lockd member add ${name} --peer ${shownAddress(peer)}`;
+        message += `. This command has restored its address, ${shownAddress(member.peer)}. If the node has moved with its data, run: ${lockdCommand('member add', name, '--peer', shownAddress(peer))}`;
     }
     return conclude(settings, { ok: false, reason: 'old-directory', message, name }, '');
   }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { withoutSecrets } from '@lockd/client/portable';
+import { lockdCommand, withoutSecrets } from '@lockd/client/portable';
 import { originalName } from '@lockd/client/protocol';
 import { StorageError, syncDirectory } from '@lockd/raft/node';
 import { firstIndex } from '../../backup/first-index.ts';
@@ -267,7 +267,7 @@ function nextSteps(
       ? []
       : [
           `  2. Start ${others.join(' and ')} with empty data directories. Rename their old ones, which may have newer data.`,
-          `  3. Promote them: ${others.map((other) => `lockd member promote ${other} --wait`).join('; ')}`,
+          `  3. Promote them: ${others.map((other) => lockdCommand('member promote', other, '--wait')).join('; ')}`,
         ]),
     isSuccessor && name !== THIS_MACHINE
       ? 'Clients of the old cluster switch to the new one automatically.'

@@ -1,5 +1,5 @@
 import type { LockClient, RerunOptions, RerunResult } from '@lockd/client';
-import { printable } from '@lockd/client/portable';
+import { lockdCommand, printable } from '@lockd/client/portable';
 import { errorText } from '../../explain/schedule-text.ts';
 import { realClock } from '../../support/clock.ts';
 import { withClient } from '../client/connection.ts';
@@ -26,7 +26,7 @@ export async function rerunSchedule(name: string, settings: Settings): Promise<n
   const { outcome, error } = result;
   const scheduledAt = result.scheduledAt.getTime();
   const ok = !FAILURES.includes(outcome);
-  const text = `the rerun of ${printable(name, 'name')} for ${zonedTime(scheduledAt)} ${outcomeText(result)}`;
+  const text = `the rerun of ${printable(name, 'name')} for ${zonedTime(scheduledAt)} ${outcomeText(name, result)}`;
   if (isJson(settings)) printJson({ ok, name, scheduledAt, outcome, error });
   else if (ok) print(`T${text.slice(1)}.`);
   else throw new CommandFailure(text, EXIT.failed);
@@ -42,13 +42,14 @@ function tickOf(text: string | undefined): Pick<RerunOptions, 'scheduledAt'> {
   return { scheduledAt: new Date(period.since) };
 }
 
-function outcomeText({ outcome, error }: RerunResult): string {
+function outcomeText(name: string, { outcome, error }: RerunResult): string {
+  const why = lockdCommand('why', name);
   switch (outcome) {
     case 'pending':
     case 'running':
-      return 'is requested: lockd why NAME shows its progress';
+      return `is requested: ${why} shows its progress`;
     case 'failed':
-      return `has failed with ${errorText(error ?? { name: null, code: null })}: lockd why NAME shows the failed items, and the application's log has the message`;
+      return `has failed with ${errorText(error ?? { name: null, code: null })}: ${why} shows the failed items, and the application's log has the message`;
     case 'crashed':
       return 'has ended twice without a result, as in a crash, and is not repeated';
     case 'expired':

@@ -1,4 +1,4 @@
-import { printable } from '@lockd/client/portable';
+import { lockdCommand, printable } from '@lockd/client/portable';
 import type { NameInfo } from '@lockd/client/protocol';
 import { decisiveTicks, ticksOf, tickTimeOf, unfinishedTick } from '@lockd/client/schedule-format';
 import { scheduleOf } from '../../explain/schedule-report.ts';
@@ -16,8 +16,9 @@ import { type Settings, usage } from '../common/settings.ts';
  */
 export async function reset(name: string, settings: Settings): Promise<number> {
   const key = settings.text('key');
+  const inspect = lockdCommand('inspect', name, '-o', 'json');
   if ((key === undefined) !== settings.flag('latch'))
-    throw usage('give either --key KEY or --latch (lockd inspect NAME -o json shows the keys)');
+    throw usage(`give either --key KEY or --latch (${inspect} shows the keys)`);
   const options = { metadata: { ...statementOf(settings) } };
   let effect: string | undefined;
   const existed = await withClient(
@@ -30,7 +31,7 @@ export async function reset(name: string, settings: Settings): Promise<number> {
       if (isReset && tick !== undefined)
         effect = await client.inspect(name).then(
           (info) => effectOnSchedule(info, tick, realClock.wallMs()),
-          () => 'Its records could not be read afterwards: lockd why NAME shows them.',
+          () => `Its records could not be read afterwards: ${lockdCommand('why', name)} shows them.`,
         );
       return isReset;
     },
@@ -40,7 +41,7 @@ export async function reset(name: string, settings: Settings): Promise<number> {
   const what = key === undefined ? `latch ${shown}` : `key ${printable(key, 'name')} of ${shown}`;
   if (settings.isJson) printJson({ ok: existed, name, key, effect });
   else if (existed) print(`${what} is reset`, ...(effect === undefined ? [] : [effect]));
-  else printError(`lockd: there is no record of ${what}: lockd inspect NAME -o json shows the latest keys`);
+  else printError(`lockd: there is no record of ${what}: ${inspect} shows the latest keys`);
   return existed ? EXIT.ok : EXIT.failed;
 }
 

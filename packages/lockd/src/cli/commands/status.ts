@@ -1,4 +1,4 @@
-import { printable, withoutSecrets } from '@lockd/client/portable';
+import { lockdCommand, printable, withoutSecrets } from '@lockd/client/portable';
 import { conditionText, sharedConditions } from '../../explain/conditions.ts';
 import { describeSlowness } from '../../explain/slowness.ts';
 import { FIRST_LEVEL, LAST_RELEASE_LEVEL, LATEST_LEVEL } from '../../lock-table/commands/levels.ts';
@@ -153,7 +153,7 @@ export function describeLearners(nodes: readonly StatusRow[]): string | undefine
   if (first === undefined) return undefined;
   const others = nodes.filter(({ name }) => !learners.includes(name));
   const dependence = others.length === 1 ? `, so the cluster is unavailable without ${others[0]?.name}` : '';
-  return `${learners.join(', ')} ${learners.length === 1 ? 'has' : 'have'} no vote${dependence}. To promote a learner, run: lockd member promote ${first} --wait`;
+  return `${learners.join(', ')} ${learners.length === 1 ? 'has' : 'have'} no vote${dependence}. To promote a learner, run: ${lockdCommand('member promote', first, '--wait')}`;
 }
 
 /** Describes the progress of an upgrade and its next step. Returns undefined if none is in progress. */
@@ -177,7 +177,7 @@ export function describeUpgrade(nodes: readonly StatusRow[], leader: string | nu
   if (running.length > 0)
     return `An upgrade is not finished. The version of ${listOf(running)} is not known: try again.`;
   if (missing.length > 0)
-    return `An upgrade is not finished, because ${listOf(missing)} cannot be reached. Start it. If it is permanently lost, remove it with lockd member remove.`;
+    return `An upgrade is not finished, because ${listOf(missing)} cannot be reached. Start it. If it is permanently lost, run: ${missing.map(({ name }) => lockdCommand('member remove', name)).join('; ')}`;
   if (latest <= LAST_RELEASE_LEVEL) return undefined;
   return 'All members are upgraded. You can roll back to the earlier version until a day after the last member was upgraded, or until you run lockd finish-upgrade.';
 }

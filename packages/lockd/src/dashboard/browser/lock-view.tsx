@@ -176,7 +176,7 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
         )}
       </section>
       {row && <ScheduleSummary row={row} />}
-      {unfinished && <Unfinished state={unfinished} />}
+      {unfinished && <Unfinished name={name} state={unfinished} />}
       {schedule && <Ticks schedule={schedule} marks={row?.ticks ?? []} madeUp={unfinished?.madeUp ?? []} />}
       {spread && <SpreadMembers spread={spread} />}
       {info && !isInner && !spread && (

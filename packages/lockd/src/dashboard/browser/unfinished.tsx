@@ -4,7 +4,7 @@ import { failureLines, olderText, requestText, rerunCommand } from '../../explai
 import { clusterNowMs } from './cluster-time.ts';
 import { Card, type Column, clockText, Table } from './parts.tsx';
 
-const COLUMNS: readonly Column<OpenTick>[] = [
+const columnsOf = (name: string): readonly Column<OpenTick>[] => [
   { title: 'Due', kind: 'short', cell: ({ scheduledAt }) => clockText(scheduledAt) },
   {
     title: 'Failed items',
@@ -19,7 +19,7 @@ const COLUMNS: readonly Column<OpenTick>[] = [
     title: 'To finish it',
     cell: ({ scheduledAt, until }) => (
       <>
-        <span class="name">{rerunCommand(scheduledAt)}</span>
+        <code>{rerunCommand(name, scheduledAt)}</code>
         <small class="exact">until {clockText(until)}</small>
       </>
     ),
@@ -28,8 +28,10 @@ const COLUMNS: readonly Column<OpenTick>[] = [
 
 /** The failed items of a schedule's ticks, and the requests to run them again. */
 export function Unfinished({
+  name,
   state: { ticks, older, requests },
 }: {
+  readonly name: string;
   readonly state: UnfinishedState;
 }): JSX.Element | null {
   if (ticks.length + requests.length === 0) return null;
@@ -41,7 +43,7 @@ export function Unfinished({
     <Card title="Unfinished ticks" footer={notes.length > 0 && notes.map((note) => <span key={note}>{note}</span>)}>
       <Table
         rows={ticks}
-        columns={COLUMNS}
+        columns={columnsOf(name)}
         keyOf={({ scheduledAt }) => scheduledAt}
         empty="No failed item is recorded."
       />

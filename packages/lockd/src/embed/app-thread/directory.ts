@@ -16,9 +16,9 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
+import { shellWord } from '@lockd/client/portable';
 import { ConfigurationError } from '../../config/config.ts';
 import { accountHome, currentHome, HOW_TO_RENAME, lockdDirectoryIn } from '../../storage/places.ts';
-import { shellWord } from '../../support/shell-word.ts';
 import type { Peers } from '../discovery/peers.ts';
 import { containerMountOf } from './container.ts';
 

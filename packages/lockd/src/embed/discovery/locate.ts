@@ -3,12 +3,12 @@ import { createSocket } from 'node:dgram';
 import { isIP, isIPv4 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { addressesOf } from '@lockd/client/node';
+import { shellWord } from '@lockd/client/portable';
 import { formatHostPort, type HostPort, isLoopback, isWildcard } from '../../config/addresses.ts';
 import { ConfigurationError } from '../../config/config.ts';
 import { loadChunk } from '../../storage/installation.ts';
 import { type Clock, within } from '../../support/clock.ts';
 import { isListening } from '../../support/listening.ts';
-import { shellWord } from '../../support/shell-word.ts';
 import type { Peers } from './peers.ts';
 import type { Discover } from './prober.ts';
 

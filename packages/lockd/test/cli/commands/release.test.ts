@@ -158,7 +158,9 @@ test('lockd inspect and why show completed job keys and latch counts, and lockd 
   expect((await lockd('inspect', 'invoices'))[1]).toMatch(
     /key 2026-12 completed .* ago, kept for.*\n.*1 counted \(europe\)/,
   );
-  expect((await lockd('why', 'invoices'))[1]).toMatch(/not run again: 2026-12\. .*lockd reset --key KEY invoices/);
+  expect((await lockd('why', 'invoices'))[1]).toMatch(
+    /not run again: 2026-12\. .*lockd reset invoices --key 2026-12 lets it/,
+  );
   expect((await lockd('reset', 'invoices'))[0]).toBe(64);
   expect(await lockd('reset', 'invoices', '--key', '2026-11')).toEqual([1, expect.stringContaining('no record')]);
   expect(await lockd('reset', 'invoices', '--key', '2026-12')).toEqual([0, 'key 2026-12 of invoices is reset\n']);

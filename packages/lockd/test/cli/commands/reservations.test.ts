@@ -65,7 +65,9 @@ test.each([
     client.inspect.mockReturnValue(recovered().table.inspect('pool'));
     client.unreserve.mockRejectedValueOnce(new LockdError(code, 'no response', { retryable: true, outcome }));
     await expect(release('pool', new Settings({ force: true }, {}))).rejects.toMatchObject({
-      message: expect.stringMatching(`may still take effect.*check with lockd inspect NAME.*no response \\(${code}\\)`),
+      message: expect.stringMatching(
+        `may still take effect.*check with lockd inspect \\S+ that.*no response \\(${code}\\)`,
+      ),
       exitCode,
     });
   },

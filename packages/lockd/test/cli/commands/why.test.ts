@@ -54,17 +54,17 @@ describe('lockd why', () => {
   test('lockd why reports a minHold reservation of a lock without holders, with a shell-quoted command to remove it', () => {
     const reservations = [{ why: 'minHold', mode: 'exclusive', token: 5, restMs: 50 * MINUTE_MS }] as const;
     expect(explain([{ ...nothing, reservations, reservationCount: 1 }], 0)).toEqual([
-      'Nobody holds report. It stays reserved for 50 min because of minHold; lockd release --force report removes the reservation. Do that only if the former holder has stopped working.',
+      'Nobody holds report. It stays reserved for 50 min because of minHold; lockd release report --force removes the reservation. Do that only if the former holder has stopped working.',
     ]);
     const command = (name: string): string | undefined =>
       /; (lockd release .*) removes the reservation/s.exec(
         explain([{ ...nothing, name, reservations, reservationCount: 1 }], 0).join(),
       )?.[1];
     expect(['a b', "x'; rm -rf ~", '-o', 'a\n\u202e'].map(command)).toEqual([
-      "lockd release --force 'a b'",
-      String.raw`lockd release --force 'x'\''; rm -rf ~'`,
+      "lockd release 'a b' --force",
+      String.raw`lockd release 'x'\''; rm -rf ~' --force`,
       'lockd release --force -- -o',
-      String.raw`lockd release --force $'a\x0a\xe2\x80\xae'`,
+      String.raw`lockd release $'a\x0a\xe2\x80\xae' --force`,
     ]);
     expect(explain([nothing], 0)).toEqual(['report is free.']);
   });

@@ -418,7 +418,7 @@ describe('results and errors', () => {
   });
 
   test.each([
-    [1, 'until lockd release --force: x'],
+    [1, 'until you run: lockd release x --force'],
     [3, '2 more locks had no expiry'],
   ])(
     'lockd init --replaces reports the recovered locks that never expire, and counts those that it cannot name (%i locks, last line: "%s")',

@@ -84,7 +84,7 @@ test("lockd init --replaces warns of an HTTP or Redis lock whose lease is longer
 test('lockd init --replaces lists the locks that had no expiry, and stay reserved in the new cluster', async () => {
   const redis: Command = [OP.redisAcquire, 1, 1, 1, 0, ['forever'], 'value', 0];
   expect(await outputUntil('This lock', [[open(15_000), redis]], 0)).toContain(
-    'This lock had no expiry, and is reserved until lockd release --force: forever',
+    'This lock had no expiry, and is reserved until you run: lockd release forever --force',
   );
 });
 

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { printable } from '@lockd/client/portable';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { printable } from '../../src/support/printable.ts';
 import { shellWord } from '../../src/support/shell-word.ts';
 
 const ENGLAND = '\u{1f3f4}\u{e0067}\u{e0062}\u{e0065}\u{e006e}\u{e0067}\u{e007f}';

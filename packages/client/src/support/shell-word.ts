@@ -1,4 +1,4 @@
-import { printable } from '@lockd/client/portable';
+import { printable } from './printable.ts';
 
 /** An escaped backslash, or a run of the escapes that `printable` writes. */
 const ESCAPES = /\\\\|((?:\\u[\da-f]{4})+)/g;
@@ -18,8 +18,17 @@ export function shellWord(text: string): string {
   return `$'${escaped}'`;
 }
 
+/**
+ * Returns a command line to paste, such as `lockd release 'a b' --force`. `name` is the full name of a lock or a node.
+ * One that starts with a dash comes last, after `--`.
+ */
+export function lockdCommand(command: string, name: string, ...flags: readonly string[]): string {
+  const words = name.startsWith('-') ? [...flags, '--', name] : [name, ...flags];
+  return `lockd ${command} ${words.map(shellWord).join(' ')}`;
+}
+
 function bytesOf(character: string): string {
   // No argument can contain these. They stay visible, because a NUL byte would cut the word to another lock's name.
   if (character === '\0' || !character.isWellFormed()) return `\\${printable(character)}`;
-  return Array.from(new TextEncoder().encode(character), (byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('');
+  return encodeURIComponent(character).toLowerCase().replaceAll('%', '\\x');
 }
