@@ -29,6 +29,8 @@ export interface MemoryUse {
   readonly tableBytes: number;
   /** The part of `tableBytes` that is used by job completion records and latches. */
   readonly recordBytes: number;
+  /** The part of `tableBytes` that is used by permits with a `minHold`, as for the rates of limiters. */
+  readonly rateBytes: number;
   /** Estimated bytes of requests in flight in the cluster, assuming that every member has as many as this node. */
   readonly inFlightBytes: number;
   /** The smallest memory budget of any member. `member` names that member. */
@@ -36,21 +38,26 @@ export interface MemoryUse {
   readonly member: NodeId | undefined;
 }
 
-/** Describes the lock table's memory use, with advice for whichever uses more: job records or locks. */
-export function memoryText({ tableBytes, recordBytes, budgetBytes, member }: MemoryUse): string {
-  const mib = (bytes: number): number => Math.round((10 * bytes) / MIB) / 10;
-  const remedy =
-    2 * recordBytes > tableBytes
-      ? `Completions (records of finished jobs) and latches take ${mib(recordBytes)} MiB until they expire. Use ${FEWER_RECORDS}`
-      : 'Release locks';
-  return `it uses ${mib(tableBytes)} of the ${mib(budgetBytes)} MiB that ${member} has for it, not counting requests in flight. ${remedy}, or raise --max-old-space-size in NODE_OPTIONS of ${member}`;
+const mib = (bytes: number): number => Math.round((10 * bytes) / MIB) / 10;
+
+/** Describes the lock table's memory use, with advice for what uses most of it. */
+export function memoryText(use: MemoryUse): string {
+  const { tableBytes, budgetBytes, member } = use;
+  return `it uses ${mib(tableBytes)} of the ${mib(budgetBytes)} MiB that ${member} has for it, not counting requests in flight. ${remedyFor(use)}, or raise --max-old-space-size in NODE_OPTIONS of ${member}`;
+}
+
+function remedyFor({ tableBytes, recordBytes, rateBytes }: MemoryUse): string {
+  if (tableBytes - recordBytes - rateBytes >= Math.max(recordBytes, rateBytes)) return 'Release locks';
+  return recordBytes > rateBytes
+    ? `Completions (records of finished jobs) and latches take ${mib(recordBytes)} MiB until they expire. Use ${FEWER_RECORDS}`
+    : `The rates of limiters, and other permits with a \`minHold\`, take ${mib(rateBytes)} MiB until their periods end. Use fewer limiters or shorter periods, keep the budgets of users in a database`;
 }
 
 export interface MemoryGuardDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
-  readonly table: Pick<LockTable, 'estimatedBytes' | 'answerBytes' | 'recordBytes'>;
+  readonly table: Pick<LockTable, 'estimatedBytes' | 'answerBytes' | 'recordBytes' | 'rateBytes'>;
   /**
    * Returns the bytes that a member has for the lock table. Undefined if it is not connected, or does not report them.
    */
@@ -159,10 +166,11 @@ export class MemoryGuard {
 
   use(): MemoryUse {
     if (!this.#isSettled) this.#settle();
-    const { estimatedBytes, recordBytes } = this.#dependencies.table;
+    const { estimatedBytes, recordBytes, rateBytes } = this.#dependencies.table;
     return {
       tableBytes: estimatedBytes,
       recordBytes,
+      rateBytes,
       inFlightBytes: this.#pendingBytes * this.#memberCount,
       budgetBytes: this.budgetBytes,
       member: this.#smallest?.member,

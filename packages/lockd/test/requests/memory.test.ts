@@ -13,6 +13,22 @@ function fixtureWith(budgets: Readonly<Record<string, number>>): GatewayFixture 
   return fixture;
 }
 
+test.each([
+  ['held', false],
+  ['released', true],
+])('when %s permits of limiters fill the table, the refusal of a lock names them', (_, isReleased) => {
+  const fixture = fixtureWith({ n2: BUDGET });
+  const [app, other] = [new Caller(fixture, 'app'), new Caller(fixture, 'other')];
+  fixture.node('n1').table.raiseLevel(2, fixture.lastIndex, fixture.term);
+  const options = { permits: 10_000, count: 100, minHoldMs: 86_400_000 };
+  for (let user = 0; app.call('acquire', `user:${user}/rate`, 0, null, options) === 'granted'; user++) {
+    app.acked = app.seq;
+    if (isReleased) app.call('release', app.seq);
+  }
+  other.fill();
+  expect(other.connection.all('error')[0]?.[4]).toMatch(/rates of limiters.* take 0\.[12] MiB.*Use fewer limiters/);
+});
+
 describe('when the table is at the budget of the smallest member', () => {
   function full() {
     const fixture = fixtureWith({ n1: 100 * BUDGET, n2: BUDGET });

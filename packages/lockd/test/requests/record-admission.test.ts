@@ -14,7 +14,7 @@ const [MAIL, SHOP] = ['mail', 'shop'].map((name) => ({ name, usePrefixes: [`${na
 function setUp() {
   const clock = new FakeClock();
   const [warn, wake] = [vi.fn<() => void>(), vi.fn<() => void>()];
-  const memory = { tableBytes: 0, recordBytes: 0, inFlightBytes: 0, budgetBytes: 1_000_000 };
+  const memory = { tableBytes: 0, recordBytes: 0, rateBytes: 0, inFlightBytes: 0, budgetBytes: 1_000_000 };
   const counts = { stored: 0, reserved: 0, limit: 90 };
   /** The stored records are under names of no credential, and the reserved ones are of `mail`. */
   const recordsOf = (account: number): number => (account === 0 ? counts.stored : 0);

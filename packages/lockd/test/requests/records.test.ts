@@ -228,7 +228,14 @@ test.each([
 ])(
   'if %s, a job is refused (%d records, %s of the credential), and a tick is admitted: %s',
   (_, stored, own, isAdmitted) => {
-    const memory = { tableBytes: 0, recordBytes: 0, inFlightBytes: 0, budgetBytes: BUDGET, member: undefined };
+    const memory = {
+      tableBytes: 0,
+      recordBytes: 0,
+      rateBytes: 0,
+      inFlightBytes: 0,
+      budgetBytes: BUDGET,
+      member: undefined,
+    };
     const account = own === undefined ? undefined : { records: own, bytes: 0 };
     const room = {
       stored,

@@ -1,7 +1,6 @@
 /** Operations that need the right `force`, from cluster level 3 on. Each responds with whether its target existed. */
 import { COMMAND, type CommandOf, MODE } from '../commands/definitions.ts';
 import { dropCompletion } from '../state/completions.ts';
-import { reservationBytes } from '../state/footprint.ts';
 import { forcedBy } from '../state/identity.ts';
 import type { LockRequest, RequestExtra } from '../state/lock-request.ts';
 import type { Session } from '../state/session.ts';
@@ -40,9 +39,9 @@ export function revokePermit(
     extra.lockDelayMs = Math.max(extra.lockDelayMs, command[at.lockDelayMs]);
     endHold(state, hold, 'forced', true, undefined, { by: forcedBy(command[at.metadata], session.identity) });
     if (hold.isReservation) {
-      state.footprint.bytes -= reservationBytes(hold);
+      state.countReservation(hold, -1);
       (hold.extra as RequestExtra).metadata = command[at.metadata];
-      state.footprint.bytes += reservationBytes(hold);
+      state.countReservation(hold, 1);
     }
   }
   state.done(session, seq, { existed: hold !== undefined });

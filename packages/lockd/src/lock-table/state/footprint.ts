@@ -15,6 +15,8 @@ export interface Footprint {
   bytes: number;
   /** The part of `bytes` that is used by responses which clients have not acknowledged. */
   answerBytes: number;
+  /** The bytes of the permits that have a `minHold` (see `rateBytes`). */
+  rateBytes: number;
   /** Number of completion records that running and waiting jobs may add (see `recordsOfRequest`). */
   reservedRecords: number;
 }
@@ -164,6 +166,15 @@ export function waiterBytes({ extra }: SizedRequest): number {
 /** Estimates the heap bytes that a reservation needs for its permits and metadata. */
 export function reservationBytes({ extra, mode }: SizedRequest): number {
   return extra === undefined ? 0 : permitBytes(mode, extra.count) + textsBytes(extra.metadata, BYTES.metadataEntry);
+}
+
+/**
+ * Estimates the heap bytes of permits with a `minHold`, whether they are requested, held or reserved. Limiters count
+ * their rates in such permits, and a reservation no longer has the metadata that marks them.
+ */
+export function rateBytes({ extra, mode }: SizedRequest): number {
+  if (mode !== MODE.permit || extra === undefined || extra.minHoldMs === 0) return 0;
+  return BYTES.reservation + permitBytes(mode, extra.count);
 }
 
 /** Estimates the heap bytes of a session, without its requests and stored responses. */

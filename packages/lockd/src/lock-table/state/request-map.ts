@@ -1,4 +1,4 @@
-import { type Footprint, recordsOfRequest, requestBytes } from './footprint.ts';
+import { type Footprint, rateBytes, recordsOfRequest, requestBytes } from './footprint.ts';
 import { HandleTable } from './handle-table.ts';
 import type { LockRequest } from './lock-request.ts';
 
@@ -111,6 +111,7 @@ export class RequestMap {
     if (this.#usage !== undefined) this.#usage.names += sign;
     if (request.extra === undefined) return;
     this.#footprint.bytes += sign * requestBytes(request);
+    this.#footprint.rateBytes += sign * rateBytes(request);
     const records = sign * recordsOfRequest(request);
     this.#footprint.reservedRecords += records;
     this.#reservedRecords += records;

@@ -109,4 +109,9 @@ export class Session {
 }
 
 /** Owner of reservations that remain after a release. They belong to no session. */
-export const NOBODY: Session = new Session(0, '', 0, 0, [], 0, { bytes: 0, answerBytes: 0, reservedRecords: 0 });
+export const NOBODY: Session = new Session(0, '', 0, 0, [], 0, {
+  bytes: 0,
+  answerBytes: 0,
+  rateBytes: 0,
+  reservedRecords: 0,
+});

@@ -3,7 +3,7 @@ import { type LevelRules, rulesAt } from '../commands/level-rules.ts';
 import { FIRST_LEVEL } from '../commands/levels.ts';
 import { DONE } from './answers.ts';
 import { EndedNonces } from './ended-nonces.ts';
-import { BYTES, type Footprint, keyedLockBytes, sessionBytes } from './footprint.ts';
+import { BYTES, type Footprint, keyedLockBytes, rateBytes, reservationBytes, sessionBytes } from './footprint.ts';
 import { valueIn } from './identity.ts';
 import { EndedKeys, type KeyedLock } from './keyed-lock.ts';
 import { LifeIndex } from './life-index.ts';
@@ -171,7 +171,7 @@ export class TableState {
    * detect that they must be searched from the front again.
    */
   returnCount = 0;
-  readonly footprint: Footprint = { bytes: 0, answerBytes: 0, reservedRecords: 0 };
+  readonly footprint: Footprint = { bytes: 0, answerBytes: 0, rateBytes: 0, reservedRecords: 0 };
   /** Estimated heap bytes of job completion records and latches. */
   recordBytes = 0;
   /** Counts of job completion records per credential. Undefined unless the node has an access file. */
@@ -277,6 +277,12 @@ export class TableState {
       this.waitingCount * BYTES.wait +
       this.reserved.size * BYTES.reservation
     );
+  }
+
+  /** Adds a reservation to the footprint, or with -1 subtracts it. */
+  countReservation(reservation: LockRequest, sign: 1 | -1): void {
+    this.footprint.bytes += sign * reservationBytes(reservation);
+    this.footprint.rateBytes += sign * rateBytes(reservation);
   }
 
   addSession(session: Session): void {

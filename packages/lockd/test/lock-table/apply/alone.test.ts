@@ -16,7 +16,7 @@ function stateWith(...sessions: readonly Session[]): TableState {
 }
 
 const session = (id: number): Session =>
-  new Session(id, `nonce ${id}`, 15_000, 0, [], id, { bytes: 0, answerBytes: 0, reservedRecords: 0 });
+  new Session(id, `nonce ${id}`, 15_000, 0, [], id, { bytes: 0, answerBytes: 0, rateBytes: 0, reservedRecords: 0 });
 const lock = (state: TableState, owner: Session, seq: number): void =>
   acquire(state, owner, seq, 'a', 1000, 0, undefined);
 

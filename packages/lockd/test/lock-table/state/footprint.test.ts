@@ -28,6 +28,7 @@ test.each(LEVELS)(
           books.note(books.sink.take());
           const copy = restored(chunksOf(table.beginSnapshot()), limits);
           expect([table.estimatedBytes, table.recordBytes]).toEqual([copy.estimatedBytes, copy.recordBytes]);
+          expect(table.rateBytes).toBe(copy.rateBytes);
           expect(table.recordCounts()).toEqual(copy.recordCounts());
         }
       }),

@@ -25,7 +25,7 @@ describe('the requests of a session', () => {
   test('a session’s request map matches a plain Map and lists requests in ascending order, with any number of pages', async () => {
     await fc.assert(
       fc.property(pageHandles, fc.array(operation, { maxLength: 120 }), (handles, operations) => {
-        const requests = new RequestMap({ bytes: 0, answerBytes: 0, reservedRecords: 0 }, handles);
+        const requests = new RequestMap({ bytes: 0, answerBytes: 0, rateBytes: 0, reservedRecords: 0 }, handles);
         const expected = new Map<number, LockRequest>();
         for (const { do: what, handle } of operations) {
           if (what === 'add' && !expected.has(handle)) {
@@ -50,7 +50,7 @@ describe('the requests of a session', () => {
   test('iterating over a session’s requests visits all that are present throughout, despite concurrent additions and deletions', async () => {
     await fc.assert(
       fc.property(pageHandles, fc.nat(30), fc.array(operation, { maxLength: 60 }), (handles, count, operations) => {
-        const requests = new RequestMap({ bytes: 0, answerBytes: 0, reservedRecords: 0 }, handles);
+        const requests = new RequestMap({ bytes: 0, answerBytes: 0, rateBytes: 0, reservedRecords: 0 }, handles);
         for (let handle = 1; handle <= count; handle++) requests.add(request(handle * 2));
         const stayed = new Set(requests.values());
         const visited = new Set<LockRequest>();
