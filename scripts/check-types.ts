@@ -15,7 +15,9 @@ const KEPT = join(root, 'jepsen-style-tests/releases/types.tar.gz');
 const HANDLES = ['Election', 'Latch', 'LockClient', 'Semaphore', 'WebLockManager', 'OpenDriver', 'ManualDriver'];
 
 /** The kinds of break in this release, each with a text of its upgrade step in the changelog. Empty it after a release. */
-const INTENDED = new Map<RegExp, string>([]);
+const INTENDED = new Map<RegExp, string>([
+  [/^Limiter\.pause\(time\): no longer accepts number$/, '`pause` needs a unit'],
+]);
 
 const NODE_TYPES = { types: ['node'], typeRoots: [join(root, 'tools/node_modules/@types')] };
 

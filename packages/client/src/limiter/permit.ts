@@ -3,9 +3,9 @@
 import { HeldLock } from '../api/held-lock.ts';
 import { LOCK } from '../api/results.ts';
 import { LockdError } from '../errors/errors.ts';
-import { LIMITER_METADATA, LIMITS, leaseFor } from '../protocol/index.ts';
+import { LIMITER_METADATA, leaseFor } from '../protocol/index.ts';
 import { shortened } from '../support/printable.ts';
-import type { Limits } from './limiter-options.ts';
+import { hasConcurrency, type Limits } from './limiter-options.ts';
 import { CONCURRENCY } from './obstacle.ts';
 import { SLACK_MS } from './quota.ts';
 import type { Shared } from './shared.ts';
@@ -43,7 +43,7 @@ export class Permit {
     const { name, group, isTry, background, signal, onQueued } = request;
     const { concurrency, mark, maxHoldMs = 0 } = request.limits;
     // The lease frees the permit after `maxHold` even if this process has crashed. Without a limit, nobody waits for it.
-    const lease = maxHoldMs > 0 && concurrency < LIMITS.maxPermits ? leaseFor(maxHoldMs + SLACK_MS) : undefined;
+    const lease = maxHoldMs > 0 && hasConcurrency(request.limits) ? leaseFor(maxHoldMs + SLACK_MS) : undefined;
     const metadata = {
       [LIMITER_METADATA.call]: mark,
       ...(group !== '' && { group: shortened(group, MAX_GROUP_SHOWN) }),

@@ -20,9 +20,13 @@ export class Pool {
     return this.#blocks.length === 0;
   }
 
+  /** A time before the grant of the oldest block, on the monotonic clock. The pool must not be empty. */
+  get oldestSinceMs(): number {
+    return sinceMs(this.#blocks[0] as Block);
+  }
+
   /** The block covers `cost` by itself. */
   add(block: Block, cost: number): void {
-    const sinceMs = ({ since }: Block): number => since?.monotonicMs ?? 0;
     this.#blocks.splice(this.#blocks.findLastIndex((other) => sinceMs(other) <= sinceMs(block)) + 1, 0, block);
     this.#permits += block.permits;
     this.#cost += cost;
@@ -58,4 +62,8 @@ export class Pool {
   moveTo(other: Pool): void {
     for (const block of this.#blocks.splice(0)) other.add(block, this.#cost);
   }
+}
+
+function sinceMs({ since }: Block): number {
+  return since?.monotonicMs ?? 0;
 }

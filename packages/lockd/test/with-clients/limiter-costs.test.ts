@@ -51,7 +51,7 @@ describe('a backlog with costs on two instances', () => {
     expect([api.mostIn(1000), api.mostIn(60_000)]).toEqual([2, 20]);
   });
 
-  test('follows the smaller of two rates whose permits are shares', async () => {
+  test('keeps the larger of two rates whose permits are shares, and the smaller once it is alone', async () => {
     const { cluster, a, b, api } = await open();
     for (const [locks, rate] of [
       [a, 800_000],
@@ -60,12 +60,15 @@ describe('a backlog with costs on two instances', () => {
       for (const _ of range(200))
         locks
           .limiter('model', tokensOf(rate, '2s'))
-          .run({ cost: { tokens: 10_000 } }, () => api.call(1))
+          .run({ cost: { tokens: 10_000 } }, () => api.call(1, 0, 10_000))
           .catch(ignore);
-    await cluster.advance('3s');
+    await cluster.advance('5s');
+    await cluster.advanceUntil(a.close());
+    expect(api.mostIn(2000)).toBeLessThanOrEqual(800_000);
     api.arrivals.length = 0;
-    await cluster.advance('6s');
-    expect(api.mostIn(2000)).toBe(20);
+    await cluster.advance('8s');
+    expect(api.mostIn(2000)).toBe(200_000);
+    expect((await b.inspect('model/lockd:pause')).latch).toBeUndefined();
   });
 
   test('speeds up when `setLimits` raises such a rate', async () => {
@@ -126,6 +129,79 @@ describe('a daily quota', () => {
   });
 });
 
+test('a client keeps the spare permits of only the latest 1,000 daily limiters', { tags: 'thorough' }, async () => {
+  const { cluster, a } = await open();
+  const call = (user: number) =>
+    a.limiter(`user:${user}`, tokensOf(1e6, '1d')).run({ cost: { tokens: 7 }, wait: 0 }, ignore);
+  for (const first of range(12)) await cluster.advanceUntil(Promise.all(range(100).map((n) => call(100 * first + n))));
+  await cluster.advanceUntil(Promise.all([call(200), call(1200)]));
+  await cluster.advance(100);
+  const states = await Promise.all(range(1201).map((user) => a.inspect(`user:${user}/rate/tokens`)));
+  expect(range(1201).filter((user) => states[user]!.holderCount === 0)).toEqual([...range(200), 201]);
+  expect(states.filter(({ semaphore }) => semaphore?.taken !== 1)).toEqual([]);
+});
+
+describe.each([0, 2000])('the `retryAfterMs` of a long period, after a wait of %i ms,', (wait) => {
+  // A cost that is no multiple of 5 leaves a permit with spare room in the session.
+  test.each([
+    ['even costs', [300, 150]],
+    ['uneven costs', [301, 150]],
+    ['a single uneven cost', [451, 0]],
+  ])('is the time until the first call stops counting, with %s', async (_, costs) => {
+    const { cluster, a } = await open();
+    const limiter = a.limiter('user', tokensOf(50_000, '6m'));
+    const run = (tokens: number) => cluster.advanceUntil(limiter.run({ cost: { tokens }, wait }, () => 'ran'));
+    for (const tokens of costs) await run(tokens).then(() => cluster.advance('2m'));
+    const { retryAfterMs } = await run(49_700).catch((error) => error);
+    expect(retryAfterMs + wait).toBeGreaterThanOrEqual(120_000);
+    expect(retryAfterMs + wait).toBeLessThan(135_000);
+    await cluster.advance(retryAfterMs);
+    expect(await run(49_700)).toBe('ran');
+  });
+});
+
+test('`retryAfterMs` is short if the rate frees while the call is refused', async () => {
+  const { cluster, a, b, lag } = await open();
+  const limits = tokensOf(100, '1d');
+  await a.limiter('user', limits).run({ cost: { tokens: 10 } }, ignore);
+  void a.limiter('user', limits).run({ cost: { tokens: 90 } }, async ({ setCost }) => {
+    await cluster.sleep(200);
+    setCost({ tokens: 0 });
+  });
+  await cluster.advance(100);
+  lag(b, 200);
+  const refused = b.limiter('user', limits).run({ cost: { tokens: 1 }, wait: 0 }, ignore);
+  await expect(cluster.advanceUntil(refused)).rejects.toMatchObject({ code: 'LOCKD_BUSY', retryAfterMs: 1000 });
+});
+
+describe('while calls wait for a used-up rate, a call that takes none of it', () => {
+  const limits = { rate: 5, per: '1s', rates: { images: { rate: 3, per: '1d', defaultCost: 0 } } } as const;
+
+  async function withoutImages() {
+    const scene = await open();
+    const limiter = scene.a.limiter('model', limits);
+    for (const _ of range(5)) limiter.run({ cost: { images: 1 } }, ignore).catch(ignore);
+    await scene.cluster.advance('3s');
+    return { ...scene, limiter };
+  }
+
+  test('starts, within the other rates', async () => {
+    const { cluster, limiter, api } = await withoutImages();
+    for (const _ of range(12)) limiter.run(() => api.call(1)).catch(ignore);
+    expect(limiter.backlog).toBe(14);
+    await cluster.advance('3s');
+    expect([api.arrivals.length, api.mostIn(1000), limiter.backlog]).toEqual([12, 5, 2]);
+  });
+
+  test('is never told to wait for that rate', async () => {
+    const { cluster, limiter } = await withoutImages();
+    const calls = range(12).map((n) => limiter.run({ wait: 1 + (n % 3) }, ignore).catch((error) => error.message));
+    const refusals = (await cluster.advanceUntil(Promise.all(calls))).filter(Boolean);
+    expect(refusals.length).toBeGreaterThan(0);
+    expect(refusals.filter((message) => message.includes('images'))).toEqual([]);
+  });
+});
+
 describe('setCost', () => {
   test.each(['1m', '1d'] as const)(
     'gives most of a large estimate for %s back at once, also on an instance that then idles',
@@ -166,10 +242,31 @@ describe('setCost', () => {
     expect([await isFree(other, 10), await isFree(other, 11)]).toEqual([true, false]);
   });
 
+  test.each([0, 50])('rounds a fraction up, after an estimate of %i', async (tokens) => {
+    const { cluster, a, b, warnings } = await open();
+    const limits = tokensOf(100, '1d');
+    await a.limiter('model', limits).run({ cost: { tokens } }, ({ setCost }) => setCost({ tokens: 12.4 }));
+    await cluster.advanceUntil(a.close());
+    const other = b.limiter('model', limits);
+    expect([await isFree(other, 88), await isFree(other, 84), warnings()]).toEqual([false, true, []]);
+  });
+
+  test.each(['1m', '1d'] as const)('after the function gives nothing of a rate for %s back, and warns', async (per) => {
+    const { cluster, a, warnings } = await open();
+    const limiter = a.limiter('model', tokensOf(100, per));
+    const { setCost } = await limiter.run({ cost: { tokens: 60 } }, (permit) => permit);
+    setCost({ tokens: 60 });
+    expect(warnings()).toEqual([]);
+    for (const tokens of [10, 50]) setCost({ tokens });
+    await cluster.advance(10);
+    expect([await isFree(limiter, 40), await isFree(limiter, 41)]).toEqual([true, false]);
+    expect(warnings()).toEqual([expect.stringMatching(/^LOCKD_UNAWAITED_WORK .*"model" gives nothing back/)]);
+  });
+
   test('with a wrong argument keeps the result and the estimate, and warns', async () => {
     const { a, warnings } = await open();
     const limiter = a.limiter('model', tokensOf(100, '1m'));
-    for (const cost of [{ tokens: undefined }, { tokens: Number.NaN }, { tokens: 0.5 }, { token: 1 }, 5, undefined])
+    for (const cost of [{ tokens: undefined }, { tokens: Number.NaN }, { tokens: -0.5 }, { token: 1 }, 5, undefined])
       expect(await limiter.run({ cost: { tokens: 10 } }, ({ setCost }) => (setCost(cost as never), 'paid'))).toBe(
         'paid',
       );

@@ -46,6 +46,7 @@ test.each<[string, (now: number) => unknown, number | undefined]>([
   ['a date', (now) => new Date(now + 5000), 5000],
   ['zero', () => '0s', undefined],
   ['a negative number', () => -1000, undefined],
+  ['a negative duration', () => '-1200ms', undefined],
   ['a past date', (now) => new Date(now - 1000), undefined],
 ])('pause accepts %s, and a refusal has the rest', async (_, timeAt, restMs) => {
   const { cluster, a, b } = await open();
@@ -54,7 +55,18 @@ test.each<[string, (now: number) => unknown, number | undefined]>([
   expect(await run.catch((error) => error.retryAfterMs)).toEqual(restMs && expect.closeTo(restMs, -1.5));
 });
 
-test.each([Number.NaN, new Date('soon'), '30', undefined])('pause refuses %s', async (time) => {
+test.each<[unknown, number]>([
+  [30, 1],
+  [-30, 1],
+  [0, 0],
+  ['30s', 0],
+])('pause(%j) causes %i warnings of a missing unit', async (time, count) => {
+  const { a, warnings } = await open();
+  await a.limiter('api', LIMITS).pause(time as never);
+  expect(warnings()).toEqual(range(count).map(() => expect.stringMatching(/^LOCKD_INVALID .*needs a unit/)));
+});
+
+test.each([Number.NaN, new Date('soon'), '30', '-30', '-3 weeks', undefined])('pause refuses %s', async (time) => {
   const { a } = await open();
   await expect(a.limiter('api', LIMITS).pause(time as never)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
 });
