@@ -47,7 +47,7 @@ const DESCRIPTIONS: Record<(typeof ERROR_CODES)[number], readonly string[]> = {
   ],
   LOCKD_LIMIT: ['A [limit](../reference/limits.md) was reached.', 'The message names the limit.'],
   LOCKD_INVALID: [
-    'An argument is invalid, or a function under a lock has returned a generator or an observable.',
+    'An argument is invalid, or a function under a lock has returned a generator, an observable or an event stream.',
     'The message describes what is accepted.',
   ],
   LOCKD_SESSION_EXPIRED: [

@@ -61,6 +61,9 @@ async function* stream() {
   yield 1;
 }
 const observable = { subscribe: nothing, pipe: nothing };
+const events = (body: ReadableStream | string | null = new ReadableStream(), type = 'text/event-stream') =>
+  new Response(body, { headers: { 'content-type': type } });
+const fetched = await fetch('data:text/event-stream,');
 /** A leader that returns gets a warning of its own. */
 const isOfWork = (warning: string): boolean => !warning.startsWith('LOCKD_LEADER_RETURNED');
 
@@ -72,6 +75,13 @@ const CORRECT: Readonly<Record<string, Body>> = {
   'a stream to write to': () => new PassThrough(),
   'a pipe that has ended': () => new PassThrough().pipe(new PassThrough()).end(),
   'a web stream of data': () => new Blob(['a']).stream(),
+  'a response with JSON': () => Response.json({}),
+  'a response without a type': () => new Response(new ReadableStream()),
+  'a response of a similar type': () => events('', 'text/event-streams'),
+  'an event stream that was read': (_lock: HeldLock, response = events('')) => response.text().then(() => response),
+  'an event stream without a body': () => events(null),
+  'an event stream inside an object': () => ({ response: events() }),
+  'a record of a response': () => ({ bodyUsed: false, headers: { 'content-type': 'text/event-stream' } }),
   'a page of results': () => ({ data: [1], [Symbol.asyncIterator]: stream }),
   'a lock with the name of a callback': (release: HeldLock) => release.token,
   // oxlint-disable-next-line unicorn/no-thenable -- as a query builder is
@@ -124,6 +134,7 @@ describe.each<[string, (client: LockClient, name: string, body: () => unknown) =
     ['an async iterable', 'an async iterable', () => ({ [Symbol.asyncIterator]: stream })],
     ['a running pipe', 'a stream', () => new PassThrough().pipe(new PassThrough())],
     ['a connectable observable', 'an observable', () => ({ ...observable, connect: nothing })],
+    ['a fetched event stream', 'the Response of an event stream', () => fetched.clone()],
     ['`done` after the lock', 'a second parameter', (_lock: HeldLock, done: Done) => nothing(done)],
     ['`done` in a bound function', 'a second parameter', bound((_lock: HeldLock, done: Done) => nothing(done))],
     ['a minified callback', 'a second parameter', (a: HeldLock, b: Done) => nothing(a, () => b())],
@@ -134,6 +145,22 @@ describe.each<[string, (client: LockClient, name: string, body: () => unknown) =
       expect.stringMatching(`^LOCKD_UNAWAITED_WORK .*\`${call}\` for "a" \\w+ ${what}`),
     ]);
   });
+
+  const isRefused = call.startsWith('with');
+  test.each(['text/event-stream', 'Text/Event-Stream ; charset=utf-8'])(
+    `${isRefused ? 'rejects' : 'warns of'} a Response of the type "%s", and frees the lock`,
+    async (type) => {
+      const { world, cluster, client, warnings } = await setUp();
+      const result = outcome(run(client, 'a', () => events(undefined, type)));
+      await world.settle();
+      const message = expect.stringContaining(`\`${call}\` for "a" returned the Response of an event stream`);
+      const refusal = expect.objectContaining({ code: 'LOCKD_INVALID', outcome: 'unknown', message });
+      expect([result.state, result.error, warnings().filter(isOfWork)]).toEqual(
+        isRefused ? ['rejected', refusal, []] : ['fulfilled', undefined, [message]],
+      );
+      expect([cluster.holder('a'), cluster.holder('other')]).toEqual([undefined, undefined]);
+    },
+  );
 
   test('succeeds without a warning for correct functions and unusual results', async () => {
     const { world, client, warnings } = await setUp();
