@@ -2,34 +2,14 @@
  * Runs the programs and recipes of the guides, as they are printed there. A warning of unprotected work fails a test.
  */
 import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { type LockClient, LockdError, type ScheduledJob } from '@lockd/client';
 import { type TestCluster, testCluster } from 'lockd/testing';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-
-const GUIDES = new URL('../../../../docs/guides/', import.meta.url);
-const SNIPPETS = [
-  ...readdirSync(GUIDES),
-  '../reference/calls.md',
-  '../reference/jobs.md',
-  '../reference/batches.md',
-].flatMap((page) =>
-  [...readFileSync(new URL(page, GUIDES), 'utf8').matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => ({
-    page,
-    code,
-  })),
-);
-
-/** Runs the snippet that contains `text`, with `globals` for its imports and free variables, and returns `result`. */
-function run<Result>(text: string, globals: object, result = ''): Promise<Result> {
-  const code = SNIPPETS.find((snippet) => snippet.code.includes(text))?.code;
-  if (code === undefined) throw new Error(`no guide has a snippet with ${text}`);
-  const context = { AbortController, AbortSignal, LockdError, once, exitOnSignals() {}, ...globals };
-  return runInNewContext(`(async () => {${code.replaceAll(/^import .*/gm, '')}\nreturn ${result}})()`, context);
-}
+import { GUIDES, run, SNIPPETS } from '../support/guides.ts';
 
 /** A database whose transactions become visible at their commit, which takes time. */
 function database(cluster: TestCluster, rows = new Map<string, unknown>()) {
