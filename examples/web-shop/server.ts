@@ -59,7 +59,9 @@ async function route({ method, url = '' }: IncomingMessage): Promise<Reply> {
 /** The message goes only to the log, because it may name hosts, addresses and other holders. */
 function failure(error: Error): Reply {
   console.error(error.stack);
-  const isUnavailable = error instanceof LockdError && error.retryable && error.code !== 'LOCKD_LOST';
+  // An order that the shutdown refuses can succeed on another instance.
+  const isUnavailable =
+    error instanceof LockdError && (error.retryable || error.code === 'LOCKD_CLOSED') && error.code !== 'LOCKD_LOST';
   return isUnavailable ? [503, 'try again'] : [500, 'internal error'];
 }
 
