@@ -7,7 +7,7 @@
  * - `["items", RUN, STEP, KEY_ID, isIncomplete, isPermanent, NAME, CODE, COUNT, [IDS]]`: a step's failures of one kind.
  * - `["run", RUN, NEXT, UNTIL, hasSteps, NAME, CODE, [STEP_IDS]]`: a run has failed. RUN is its fencing token. STEP_IDS
  *   identify the steps that the tick has reached up to its first failed one, with their keys, in order.
- * - `["replaced", KEY_ID]`: a later tick has run the step with the same `key`.
+ * - `["replaced", KEY_ID]`: a later tick has run the step with the same `key`, and its list had the stored IDS.
  * - `["sealed", RUN]`: a later tick has found this one without a success, after which only a rerun can finish it. Before,
  *   the `runNow()` of a release without these latches could have. Each failed rerun repeats it, so that a read finds it.
  *
@@ -98,6 +98,15 @@ export function runKey(run: number, { next, until, hasSteps, error }: FailedRun,
 export function stepIdsOf(keys: readonly string[]): readonly string[] {
   const ids = keys.map(fieldsOf).find(([type]) => type === 'run')?.[7];
   return Array.isArray(ids) ? ids.flatMap((id) => textOf(id) ?? []) : [];
+}
+
+/**
+ * Returns when the records of the tick's finished items begin to expire. That is unknown, and the result undefined, if no
+ * failed run has stored a step, as after a crash.
+ */
+export function recordsEndOf(keys: readonly string[]): number | undefined {
+  const hasStep = stepIdsOf(keys).length > 0 || keys.some((key) => fieldsOf(key)[0] === 'items');
+  return hasStep ? unfinishedTickOf(keys)?.until : undefined;
 }
 
 export function replacedKey(keyId: string): string {

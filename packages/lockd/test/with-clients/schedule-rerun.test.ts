@@ -1,4 +1,4 @@
-import type { LockClient, RerunOptions, ScheduleOptions, Tick } from '@lockd/client';
+import type { LockClient, Period, RerunOptions, ScheduleOptions, Tick } from '@lockd/client';
 import { unfinishedTickOf } from '@lockd/client/schedule-format';
 import { describe, expect, test } from 'vitest';
 import { scheduleOf } from '../../src/explain/schedule-report.ts';
@@ -88,7 +88,7 @@ describe('after many later ticks have succeeded', () => {
     return scene;
   };
 
-  test('the failed one is still listed, is the default, and then never runs again without force', async () => {
+  test('the failed one is still listed, is the default, and then never runs again without force and its time', async () => {
     const { cluster, done, starts, rerun, row, why } = await later();
     const before = await row();
     expect([before, (await why()).text]).toMatchObject([
@@ -102,7 +102,11 @@ describe('after many later ticks have succeeded', () => {
     await cluster.advance('15m');
     for (const options of [WAIT, { ...WAIT, scheduledAt: FIRST }])
       await expect(rerun(options)).rejects.toMatchObject({ code: 'LOCKD_CONFLICT' });
-    expect((await rerun({ ...WAIT, force: true })).outcome).toBe('succeeded');
+    await expect(rerun({ ...WAIT, force: true })).rejects.toMatchObject({
+      code: 'LOCKD_CONFLICT',
+      message: expect.stringMatching(/2027-03-01T03:30:00.000Z.*2027-03-01T03:00:00.000Z.*`scheduledAt`/),
+    });
+    expect((await rerun({ ...WAIT, scheduledAt: FIRST, force: true })).outcome).toBe('succeeded');
     expect([
       starts.filter((tick) => tick === '01T03:00').length,
       done.filter((line) => line.startsWith('01T03:00')).length,
@@ -124,6 +128,94 @@ test('a later tick that runs the step under the same key takes the failure over'
   broken.clear();
   await cluster.advance('1m');
   expect(await row()).toMatchObject({ state: 'ok', unfinished: [] });
+});
+
+test('force without a tick repeats the latest tick, if that is the one that has failed', async () => {
+  const { broken, rerun } = await failedTick();
+  broken.clear();
+  await rerun();
+  expect(await rerun({ ...WAIT, force: true })).toEqual({ scheduledAt: FIRST, outcome: 'succeeded' });
+});
+
+describe('a later tick with the same key', () => {
+  const fail = (): never => {
+    throw new Error('failed');
+  };
+
+  test.each<[what: string, lists: (() => string[])[], isListed: boolean]>([
+    ['has all failed items', [() => ['a', 'ü/1', 'b'], () => ['ü/1', 'b', 'c']], false],
+    ['has other items', [() => ['a', 'b'], () => ['c']], true],
+    ['lacks one failed item', [() => ['a', 'b'], () => ['b']], true],
+    ['follows a list that has failed', [fail, () => ['c']], true],
+  ])('takes a failure over only if its list has the failed items (it %s)', async (_, lists, isListed) => {
+    const { a, cluster, schedule } = await setUp();
+    schedule(a, MINUTELY, ({ each, scheduledAt }) => {
+      const minute = scheduledAt.getUTCMinutes();
+      function* list(): Generator<string> {
+        yield* lists[minute]!();
+      }
+      return each('bill', list(), { id: String, key: 'march', keep: '62d' }, (item) => {
+        if (minute === 0 && (item !== 'a' || isListed)) fail();
+      });
+    });
+    await cluster.advance('70s');
+    expect((await a.listSchedules())[0]?.unfinished).toEqual(isListed ? [FIRST.getTime()] : []);
+  });
+});
+
+describe('a tick whose records expire after 20 s, and whose `keep` is then raised', () => {
+  async function raised(stepCount = 1) {
+    const { a, cluster, schedule } = await setUp();
+    const state = { keep: '20s' as Period, isDown: true, itemMs: 0, charged: [] as number[] };
+    const body = async ({ each }: Tick) => {
+      for (const step of range(stepCount - 1)) await each(`empty ${step}`, [], { id, keep: state.keep }, () => {});
+      await each('charge', range(3), { id, keep: state.keep }, async (item) => {
+        if (item === 1 && state.isDown) throw new Error('down');
+        await cluster.sleep(state.itemMs);
+        state.charged.push(item);
+      });
+    };
+    const job = schedule(a, DAILY, body);
+    await cluster.advance('4s');
+    state.keep = '7d';
+    const rerun = (options?: RerunOptions) => cluster.advanceUntil(a.rerunSchedule('job', { ...WAIT, ...options }));
+    return { cluster, state, rerun, job, restart: () => schedule(a, DAILY, body) };
+  }
+  const REFUSED = { code: 'LOCKD_CONFLICT', message: expect.stringContaining('until 2027-03-01T03:00:20.000Z') };
+
+  test.each([1, 31])('is refused after that time, and runs with force (%i steps)', async (stepCount) => {
+    const { cluster, state, rerun } = await raised(stepCount);
+    await cluster.advance('30s');
+    state.isDown = false;
+    await expect(rerun()).rejects.toMatchObject(REFUSED);
+    expect(state.charged).toEqual([0, 2]);
+    expect(await rerun({ force: true, scheduledAt: FIRST })).toMatchObject({ outcome: 'succeeded' });
+  });
+
+  test('keeps that time through a rerun that fails', async () => {
+    const { cluster, rerun } = await raised();
+    expect(await rerun()).toMatchObject({ outcome: 'failed' });
+    await cluster.advance('30s');
+    await expect(rerun()).rejects.toMatchObject(REFUSED);
+  });
+
+  test('repeats no item for a request that an instance takes only after that time', async () => {
+    const { cluster, state, rerun, job, restart } = await raised();
+    await cluster.advanceUntil(job.stop());
+    expect(await rerun({ wait: 0 })).toMatchObject({ outcome: 'pending' });
+    await cluster.advance('30s');
+    state.isDown = false;
+    restart();
+    await cluster.advance('5s');
+    expect(state.charged).toEqual([0, 2]);
+  });
+
+  test('repeats no item in a rerun that outlasts that time', async () => {
+    const { state, rerun } = await raised();
+    Object.assign(state, { isDown: false, itemMs: 30_000 });
+    expect(await rerun()).toMatchObject({ outcome: 'failed', error: { code: 'LOCKD_WAIT_TIMEOUT' } });
+    expect(state.charged).toEqual([0, 2, 1]);
+  });
 });
 
 test('a request waits for an instance, and outlasts its requester, a deploy and a failover', async () => {
@@ -349,7 +441,8 @@ describe('an older tick', () => {
     await cluster.advance('100s');
     expect([await unfinished(), await rerun(50)]).toMatchObject([[50], { error: { code: 'E402' } }]);
     await cluster.advance('40s');
-    expect([await unfinished(), await rerun(50)]).toMatchObject([[], { error: { code: 'LOCKD_WAIT_TIMEOUT' } }]);
+    expect(await unfinished()).toEqual([]);
+    await expect(rerun(50)).rejects.toMatchObject({ code: 'LOCKD_CONFLICT' });
     expect(charges).toEqual([...new Set(charges)]);
   });
 

@@ -270,6 +270,7 @@ export class Recorder {
       isRunNow: true,
       isOlder,
       stepIds: standing?.stepIds,
+      recordsEnd: standing?.recordsEnd,
       onStep: isOlder ? () => {} : this.#onStep,
     };
     const result = await runFunction(this.#schedule, this.lock, facts);

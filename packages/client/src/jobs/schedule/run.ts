@@ -52,8 +52,7 @@ export function errorOfRun({ outcome, error }: RunResult): StoredError {
   return outcome === 'timed-out' ? { name: MAX_HOLD_ERROR, code: null } : storedError(error);
 }
 
-interface Run
-  extends Pick<TickRun, 'scheduledAt' | 'next' | 'isRepeat' | 'isOlder' | 'stepIds' | 'onStep' | 'onAdvance'> {
+interface Run extends Omit<TickRun, 'schedule' | 'tick' | 'retryTime'> {
   readonly isRunNow: boolean;
   /** Called at `maxHold`, just before the signal aborts. */
   readonly onLimit?: () => void;

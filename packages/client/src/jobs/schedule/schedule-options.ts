@@ -120,8 +120,8 @@ export interface RerunOptions {
    */
   readonly scheduledAt?: Date | undefined;
   /**
-   * Also runs a tick that has succeeded, and steps that the failed run did not have. Items with a record are still
-   * skipped.
+   * Also runs a tick that has succeeded, a tick whose records have expired, and steps that the failed run did not have.
+   * Items with a record are still skipped. It needs `scheduledAt`, unless the default is the latest tick.
    *
    * @defaultValue false
    */

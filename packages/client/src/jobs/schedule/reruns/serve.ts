@@ -62,8 +62,8 @@ export async function serve(
   const interrupt = (): void => countAsHandled(note('interrupted'));
   const endSigns = core.timers.every(RERUN_PATIENCE_MS / 3, () => shutdown.hasBegun || countAsHandled(note('running')));
   shutdown.beforeAbort.add(interrupt);
-  const stepIds = request.isForced ? [] : standing.stepIds;
-  const result = await recorder.runNow(request.tick, stopping, { ...standing, stepIds }).finally(() => {
+  const bounds = request.isForced ? { ...standing, stepIds: [], recordsEnd: undefined } : standing;
+  const result = await recorder.runNow(request.tick, stopping, bounds).finally(() => {
     endSigns();
     shutdown.beforeAbort.delete(interrupt);
   });
