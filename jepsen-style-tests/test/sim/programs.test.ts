@@ -322,6 +322,20 @@ describe('a call of each', () => {
   }
 });
 
+describe('a failed tick of payouts', () => {
+  const [short, long] = [8000, 3_600_000];
+  const step = { call: 'failedPayouts', listChanges: false, keeps: [long, long], pausesMs: [12_000], force: false };
+
+  test.each([
+    ['later ticks have the same key and other items', { key: 'march', listChanges: true }],
+    ['`keep` is raised after its records have expired', { keeps: [short, long] }],
+    ['a rerun with a raised `keep` has failed', { keeps: [short, long], pausesMs: [1000, 11_000], failsAgain: true }],
+    ['`force` follows its rerun, and names no tick', { pausesMs: [6000, 6000], force: 'without a tick' }],
+  ])('violates no guarantee if %s', async (_, changes) => {
+    await expect(runProgram(program(0, [0, { ...step, ...changes }]))).resolves.toBeUndefined();
+  });
+});
+
 describe('a tick that close() interrupts', () => {
   const schedule = { call: 'schedule', name: 'a', workMs: 1000, heedsSignal: true, forMs: 5000, isShared: false };
   const { clients, tasks } = program(0, [0, schedule], [1200, schedule]);
@@ -432,6 +446,14 @@ describe('a spread', () => {
     const faults = [{ fault, client: 1, afterMs: 1000, forMs: 10_000 }];
     await expect(run({ trouble, list: [2, 6, 7], options: { lease: 3000 } }, faults)).resolves.toBeUndefined();
   });
+
+  test.each(['items fail slowly', 'items return early', 'items catch their errors'])(
+    'keeps its items going through the trouble "%s"',
+    { tags: 'thorough' },
+    async (trouble) => {
+      await expect(run({ trouble, afterMs: 35_000 })).resolves.toBeUndefined();
+    },
+  );
 
   test.each<[what: string, promise: string, changes: object, plant: (client: LockClient) => unknown]>([
     [

@@ -46,6 +46,10 @@ export class BatchBook {
     this.#observer = observer;
   }
 
+  get isDisturbed(): boolean {
+    return this.#observer.isDisturbed;
+  }
+
   hasRun(job: string): boolean {
     return this.#runs.has(job);
   }

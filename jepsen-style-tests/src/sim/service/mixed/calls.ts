@@ -11,6 +11,7 @@ import { Violation } from '../../world/violation.ts';
 import { CHANGE_LIMIT_ARGS, changeLimit } from './change-limit.ts';
 import { type Cart, CHECKOUT_ARGS, checkout, pay } from './checkout.ts';
 import { elect } from './elect.ts';
+import { failedPayouts, PAYOUT_ARGS } from './failed-payouts.ts';
 import { LIMITED_ARGS, limitedCalls } from './limited-calls.ts';
 import * as OPTIONS from './options.ts';
 import type { Step } from './program.ts';
@@ -807,6 +808,7 @@ const OTHERS = {
     options: OPTIONS.RERUN,
     run: (scope, step) => scope.stage.sleep(step.afterMs).then(() => rerunTick(scope, step)),
   }),
+  failedPayouts: call({ weight: 0.5, args: PAYOUT_ARGS, options: {}, run: failedPayouts }),
   listSchedules: call({
     weight: 0.25,
     args: {},

@@ -20,9 +20,12 @@
  * - `each` keeps its `concurrency`, takes no item once `close()` has begun, waits for its running items, and closes its
  *   list.
  * - `retry` gives an item no more than its attempts. A rerun succeeds only if a run has, and its tick then stays done.
+ * - A failed tick stays listed until its items have run. A rerun repeats no finished item, whatever `keep` is by then,
+ *   and `force` repeats only the latest tick or a named one.
  * - The signal of a function that has thrown reads as aborted, and `close()` takes no lock from its holder within half
  *   of `releaseTimeout`.
  * - An item of a spread has one owner. Once all troubles have ended, exactly the listed items run, in equal shares.
+ *   A member whose items fail slowly leaves them to the healthy ones.
  * - Every wait settles in time, and a short one reports no outage of a healthy cluster. Every error has a cause in the
  *   program, and that of a request names its lock.
  * - A client reports to the nodes only locks that it has lost, with their true cause.

@@ -1,6 +1,6 @@
 /**
  * Members of one spread on several clients, with troubles of their own. An item never has two owners, and its fencing
- * tokens rise. Once the troubles and faults have ended, exactly the listed items run, in equal shares.
+ * tokens rise. No item stays with a broken member beside a healthy one. Once the troubles and faults have ended, exactly the listed items run, in equal shares.
  */
 import { type HeldLock, LockdError, type Spread } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
@@ -11,12 +11,29 @@ const NAME = 'tenants';
 const POLL_MS = 1000;
 /** Covers the faults of a program, a session's expiry, a backoff, and the rounds in which a failed member probes. */
 const SETTLE_MS = 240_000;
+/** The timeout of a database that is out of reach. */
+const SLOW_ERROR_MS = 30_000;
+/** Covers two slow errors and the handover. */
+const HANDOVER_MS = 90_000;
+/** The least time for which items fail slowly. The faults of a program end before its last `HANDOVER_MS`. */
+const SLOW_TROUBLE_MS = 150_000;
 
 export const SPREAD_ARGS = {
   /** How many further members the step starts. */
   peers: [1, 2, 0],
   /** What happens to the first of them. */
-  trouble: ['none', 'items fail', 'items hang', 'list fails', 'list hangs', 'list is empty', 'stop'],
+  trouble: [
+    'none',
+    'items fail',
+    'items fail slowly',
+    'items return early',
+    'items catch their errors',
+    'items hang',
+    'list fails',
+    'list hangs',
+    'list is empty',
+    'stop',
+  ],
   afterMs: [2000, 0, 31_000],
   troubleMs: [3000, 25_000],
   /** The list from the start of the trouble on. */
@@ -25,13 +42,26 @@ export const SPREAD_ARGS = {
   stopMs: [0, 300],
 } as const satisfies Table;
 
+/** The troubles that the SDK reports as mistakes. */
+const REFUSED: readonly string[] = ['list hangs', 'items return early', 'items catch their errors'];
+
 type SpreadStep = Drawn<typeof SPREAD_ARGS> & { readonly options?: Partial<Drawn<typeof SPREAD>> };
+
+interface Member {
+  readonly spread: Spread<number>;
+  /** When it has joined, or its trouble ends. */
+  readonly calmFromMs: number;
+}
 
 /** What the members of one spread have in common. */
 interface Book {
   list: readonly number[];
-  readonly members: Map<Actor, Spread<number>>;
+  readonly members: Map<Actor, Member>;
   readonly terms: Map<number, { readonly term: HeldLock; readonly actor: Actor }>;
+  /** When each item has last done its work. */
+  readonly progress: Map<number, number>;
+  /** When the list or the members have last changed. */
+  changedMs: number;
   /** When the latest trouble ends, or has ended. */
   calmFromMs: number;
   /** How often all members have found the spread settled, and left. */
@@ -47,6 +77,8 @@ function bookOf({ stage, actor }: Scope): Book {
     list: [1, 2, 3, 4, 5],
     members: new Map(),
     terms: new Map(),
+    progress: new Map(),
+    changedMs: 0,
     calmFromMs: 0,
     round: 0,
   };
@@ -64,7 +96,7 @@ export async function spreadItems(scope: Scope, step: SpreadStep): Promise<void>
   if (book.members.has(actor)) return;
 
   const fromMs = stage.nowMs() + step.afterMs;
-  const untilMs = fromMs + step.troubleMs;
+  const untilMs = fromMs + (step.trouble === 'items fail slowly' ? SLOW_TROUBLE_MS : step.troubleMs);
   const has = (trouble: SpreadStep['trouble']): boolean =>
     step.trouble === trouble && fromMs <= stage.nowMs() && stage.nowMs() < untilMs;
   const items = async (): Promise<readonly number[]> => {
@@ -73,27 +105,45 @@ export async function spreadItems(scope: Scope, step: SpreadStep): Promise<void>
     return has('list is empty') ? [] : book.list;
   };
   const onError = (error: unknown): void => {
-    const isOfList = step.trouble === 'list hangs' && error instanceof LockdError && error.code === 'LOCKD_INVALID';
+    const isOfTrouble = REFUSED.includes(step.trouble) && error instanceof LockdError && error.code === 'LOCKD_INVALID';
     try {
-      if (!isOfList) stage.witness.stepEnded(actor, { call: 'spread' }, error);
+      if (!isOfTrouble) stage.witness.stepEnded(actor, { call: 'spread' }, error);
     } catch (violation) {
       stage.fail(violation);
     }
   };
   const { lease } = step.options ?? {};
-  const spread = actor.client.spread(NAME, { ...step.options, items, onError }, async (id, term) => {
-    checkStart(scope, book, id, term);
-    while (!term.signal.aborted) {
-      if (has('items fail')) throw THROWN;
+  const query = async (): Promise<void> => {
+    if (has('items fail') || has('items catch their errors')) throw THROWN;
+    if (!has('items fail slowly')) return;
+    await stage.sleep(SLOW_ERROR_MS);
+    throw THROWN;
+  };
+  const work = async (id: number, term: HeldLock): Promise<void> => {
+    // An early end must also be noticed before the first read of the signal.
+    if (has('items return early')) return;
+    await query();
+    while (!term.signal.aborted && !has('items return early')) {
+      book.progress.set(id, stage.nowMs());
       if (has('items hang')) await stage.sleep(untilMs - stage.nowMs());
       else await pause(stage, term.signal);
       if (lease !== undefined && !term.signal.aborted) await term.extend(lease);
+      if (!term.signal.aborted) await query();
     }
     if (step.stopMs > 0) await stage.sleep(step.stopMs);
+  };
+  const spread = actor.client.spread(NAME, { ...step.options, items, onError }, async (id, term) => {
+    checkStart(scope, book, id, term);
+    await work(id, term).catch((error: unknown) => {
+      if (step.trouble !== 'items catch their errors' || error !== THROWN) throw error;
+    });
   });
-  book.members.set(actor, spread);
+  book.members.set(actor, { spread, calmFromMs: step.trouble === 'none' ? stage.nowMs() : untilMs });
+  book.changedMs = Math.max(book.changedMs, step.list === undefined ? stage.nowMs() : fromMs);
   book.calmFromMs = Math.max(book.calmFromMs, untilMs);
   void stage.sleep(step.afterMs).then(() => (book.list = step.list ?? book.list));
+  if (step.trouble === 'items fail slowly')
+    void stage.sleep(untilMs - stage.nowMs()).then(() => checkHandover(scope, book));
   // In the background, because an enclosing lock would otherwise be held for minutes.
   stage.spawn(stayUntilSettled(scope, book, step.trouble === 'stop' ? fromMs : Number.POSITIVE_INFINITY));
 }
@@ -113,26 +163,42 @@ function checkStart({ stage, actor }: Scope, { terms }: Book, id: number, term: 
   terms.set(id, { term, actor });
 }
 
+/** Called at the end of a member's slow errors. Judges only if all others have been healthy for long enough. */
+function checkHandover({ stage, actor }: Scope, { list, members, progress, changedMs }: Book): void {
+  const sinceMs = stage.nowMs() - HANDOVER_MS;
+  const others = [...members].filter(([other]) => other !== actor);
+  const areHealthy = others.every(([other, { calmFromMs }]) => !other.isClosing && calmFromMs < sinceMs);
+  const stuck = list.filter((id) => (progress.get(id) ?? 0) < sinceMs);
+  if (others.length > 0 && areHealthy && changedMs < sinceMs && stuck.length > 0)
+    stage.fail(new Violation('a broken member loses its items', `${stuck.join()} make no progress on ${actor.name}`));
+}
+
 async function stayUntilSettled({ stage, actor }: Scope, book: Book, leavesAtMs: number): Promise<void> {
   const { round } = book;
   for (; book.round === round && !actor.isClosing && stage.nowMs() < leavesAtMs; await stage.sleep(POLL_MS)) {
-    const problem = problemOf(book);
+    const problem = problemOf(book, stage.nowMs());
     if (problem === undefined && stage.nowMs() > book.calmFromMs) book.round++;
     if (problem !== undefined && stage.nowMs() > book.calmFromMs + SETTLE_MS)
       throw new Violation('a spread settles', problem);
     // A long wait for the balance is no standstill.
     stage.witness.stepEnded(actor, { call: 'spread' });
   }
-  const spread = book.members.get(actor);
+  const member = book.members.get(actor);
   book.members.delete(actor);
   book.calmFromMs = Math.max(book.calmFromMs, stage.nowMs());
-  await spread?.stop();
+  book.changedMs = Math.max(book.changedMs, stage.nowMs());
+  await member?.spread.stop();
 }
 
-function problemOf({ list, members }: Book): string | undefined {
-  const shares = [...members].flatMap(([actor, { owned }]) => (actor.isClosing ? [] : [owned]));
+function problemOf({ list, members, progress }: Book, nowMs: number): string | undefined {
+  const isWorking = (id: number): boolean => (progress.get(id) ?? 0) >= nowMs - 2 * POLL_MS;
+  const shares = [...members].flatMap(([actor, { spread }]) =>
+    actor.isClosing ? [] : [spread.owned.filter(isWorking)],
+  );
   const sizes = shares.map(({ length }) => length);
   const running = shares.flat().sort((a, b) => a - b);
   const isSettled = running.join() === list.join() && Math.max(...sizes) - Math.min(...sizes) <= 1;
-  return isSettled ? undefined : `the list is ${JSON.stringify(list)}, and the members own ${JSON.stringify(shares)}`;
+  return isSettled
+    ? undefined
+    : `the list is ${JSON.stringify(list)}, and the members work on ${JSON.stringify(shares)}`;
 }
