@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -7,7 +7,7 @@ import { connect, type LockClient } from '@lockd/client';
 import { jsonLines, LAST_RELEASE, LockdProcess, neighbouringPorts, Release, until, within } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { InstanceStatus } from '../../src/index.ts';
-import { BASE_LEVEL, LAST_RELEASE_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { LAST_RELEASE_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { VERSION } from '../../src/support/version.ts';
 import { type DnsServer, startDnsServer } from '../support/dns-server.ts';
 import { startWorker, type Worker } from '../support/embed-worker.ts';
@@ -325,7 +325,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectHeld();
   });
 
-  test('three busy instances go from the last release to this one and back, repeat no job, and issue no lower fencing token', async () => {
+  test('three busy instances go from the last release to this one and back, repeat no job, issue no lower fencing token, keep a spread running, and finish each other’s failed ticks', async () => {
     const release = new Release();
     onTestFinished(() => release.remove());
     const released = { lockd: release.urlOf('lockd/dist/esm/index.js') };
@@ -336,28 +336,43 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
       const pod = await start(options);
       await expectReady(pod);
       await pod.call('startWork', journal);
+      await pod.call('serveTenants', journal);
       const jobs = valuesOf('job').length;
       await until('new jobs', () => valuesOf('job').length > jobs + 20);
       await until('a lock', () => entries().some(({ pid, token }) => pid === pod.child.pid && token !== undefined));
       return pod;
     };
-    // The last release leaves an embedded cluster at its level, so this build has to raise it under load.
     const { folder } = unpack(new URL('data/member/1.0.0-rc.1.tar.gz', import.meta.url));
     const pods = [
       await boot({ ...released, dataDir: join(folder, 'data') }),
       await boot(released),
       await boot(released),
     ];
-    const expectAll = async (version: string, level: number): Promise<void> => {
+    const eventsByTenant = () =>
+      ['a', 'b', 'c', 'd', 'e', 'f'].map((tenant) =>
+        entries().flatMap((entry) => (entry['tenant'] === tenant ? entry['event'] : [])),
+      );
+    const expectAll = async (version: string): Promise<void> => {
       await untilVoters(pods);
       for (const pod of pods)
-        await expect.poll(async () => (await statusOf(pod)).node).toMatchObject({ version, level });
+        await expect.poll(async () => (await statusOf(pod)).node).toMatchObject({ version, level: LAST_RELEASE_LEVEL });
+      await until('an owner for each tenant', () => eventsByTenant().every((events) => events.at(-1) === 'start'));
     };
-    await expectAll(LAST_RELEASE.version, BASE_LEVEL);
+    const failTick = async (): Promise<number> => {
+      const before = await pods[0]!.call<number[]>('unfinished');
+      writeFileSync(`${journal}.down`, '');
+      const failed = await until('a failed tick', async () =>
+        (await pods[0]!.call<number[]>('unfinished')).find((tick) => !before.includes(tick)),
+      );
+      rmSync(`${journal}.down`);
+      return failed;
+    };
+    await expectAll(LAST_RELEASE.version);
     for (const [version, options] of [
       [VERSION, {}],
       [LAST_RELEASE.version, released],
     ] as const) {
+      const failed = await failTick();
       for (const [at, pod] of pods.entries()) {
         await pod.call('stopWork');
         await close(pod);
@@ -365,8 +380,11 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
         pods[at] = await boot({ ...options, dataDir: pod.dataDir });
         await untilVoters(pods);
       }
-      await expectAll(version, LAST_RELEASE_LEVEL);
+      await expectAll(version);
+      expect(await pods[0]!.call('rerun', new Date(failed).toISOString())).toBe('succeeded');
+      expect(entries().flatMap(({ tick, item }) => (tick === failed ? item : []))).toEqual([0, 2, 1]);
     }
+    for (const events of eventsByTenant()) expect(events.join(' ')).toMatch(/^(start stop )+start( stop)?$/);
     await Promise.all(pods.map((pod) => pod.call('stopWork')));
     const [jobs, tokens] = [valuesOf('job'), valuesOf('token') as number[]];
     expect(jobs).toEqual(jobs.map((_, at) => `${at}`));

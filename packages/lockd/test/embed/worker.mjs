@@ -1,4 +1,5 @@
 // A process that calls embed(). Its arguments are the module of `lockd` and the options. Its parent sends it commands.
+import { once } from 'node:events';
 import { appendFileSync, existsSync, writeFileSync, writeSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 
@@ -20,9 +21,27 @@ const held = new Map();
 let isWorking = false;
 let working;
 
+const writerOf = (journal) => (entry) => appendFileSync(journal, `${JSON.stringify({ ...entry, pid: process.pid })}\n`);
+
+/** Runs until `close`. The item 1 of each tick fails while the file `JOURNAL.down` exists. */
+function serveTenants(journal) {
+  const note = writerOf(journal);
+  locks.spread('sync', { items: ['a', 'b', 'c', 'd', 'e', 'f'] }, async (tenant, { signal }) => {
+    note({ tenant, event: 'start' });
+    if (!signal.aborted) await once(signal, 'abort');
+    note({ tenant, event: 'stop' });
+  });
+  locks.schedule('bill', '@every 2s', { onError() {} }, ({ each, scheduledAt }) =>
+    each('charge', [0, 1, 2], { id: String, keep: '1h' }, (item) => {
+      if (item === 1 && existsSync(`${journal}.down`)) throw new Error('the provider is down');
+      note({ tick: scheduledAt.getTime(), item });
+    }),
+  );
+}
+
 /** Every process walks the same jobs from the first, so a lost record shows as a repeated line. */
 async function work(journal) {
-  const note = (entry) => appendFileSync(journal, `${JSON.stringify({ ...entry, pid: process.pid })}\n`);
+  const note = writerOf(journal);
   const repeat = async (step) => {
     // oxlint-disable-next-line no-unmodified-loop-condition -- `stopWork` changes it
     for (let number = 0; isWorking; number++) await step(`${number}`);
@@ -52,6 +71,9 @@ const commands = {
     isWorking = true;
     working = work(journal);
   },
+  serveTenants,
+  unfinished: async () => (await locks.listSchedules())[0]?.unfinished ?? [],
+  rerun: async (tick) => (await locks.rerunSchedule('bill', { scheduledAt: new Date(tick), wait: '1m' })).outcome,
   stopWork() {
     isWorking = false;
     return working;
