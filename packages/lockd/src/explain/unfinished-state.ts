@@ -17,9 +17,6 @@ import {
 import type { LockReader } from './limiter-state.ts';
 import { isFailure, type ScheduleReport, ticksToList } from './schedule-report.ts';
 
-/** How many unfinished ticks are read. */
-const TICKS_READ = 10;
-
 type Reader = Pick<LockReader, 'inspect'>;
 
 export interface OpenTick extends UnfinishedTick {
@@ -35,7 +32,8 @@ export interface PendingRerun {
 export interface UnfinishedState {
   /** Latest first. */
   readonly ticks: readonly OpenTick[];
-  /** The unfinished ticks before these. */
+  /** The unfinished ticks after and before these, which are not read. */
+  readonly later: readonly number[];
   readonly older: readonly number[];
   /** The ticks that are recorded as unsuccessful, and have succeeded since. */
   readonly madeUp: readonly number[];
@@ -43,13 +41,17 @@ export interface UnfinishedState {
   readonly requests: readonly PendingRerun[];
 }
 
-/** `row` is the schedule's row in the listing, which reaches further back than `report`. */
+/**
+ * `row` is the schedule's row in the listing, which reaches further back than `report`. `rangeOf` selects the unfinished
+ * ticks to read, given their number.
+ */
 export async function readUnfinished(
   info: NameInfo,
   report: ScheduleReport,
   row: ScheduleInfo | undefined,
   reader: Reader,
   nowMs: number,
+  rangeOf = (count: number): { readonly first: number; readonly end: number } => ({ first: 0, end: count }),
 ): Promise<UnfinishedState> {
   const shown = [...ticksToList(report), ...(row?.ticks ?? [])];
   const failed = latestFirst(shown.filter((tick) => isFailure(tick) || tick.outcome === 'missed'));
@@ -58,8 +60,14 @@ export async function readUnfinished(
   const [marks, requests] = await Promise.all([Promise.all(failed.map(isMadeUp)), readRequests(info, reader, nowMs)]);
   const madeUp = failed.filter((_, at) => marks[at]);
   const listed = row?.unfinished ?? failed.filter((tick) => !madeUp.includes(tick));
-  const ticks = await readTicks(info.name, listed.slice(0, TICKS_READ), reader, nowMs);
-  return { ticks, older: row?.unfinished?.slice(TICKS_READ) ?? [], madeUp, requests };
+  const { first, end } = rangeOf(listed.length);
+  const ticks = await readTicks(info.name, listed.slice(first, end), reader, nowMs);
+  return { ticks, later: listed.slice(0, first), older: listed.slice(end), madeUp, requests };
+}
+
+/** Returns the times of all unfinished ticks, read or not. */
+export function timesIn({ later, ticks, older }: UnfinishedState): number[] {
+  return [...later, ...ticks.map(({ scheduledAt }) => scheduledAt), ...older];
 }
 
 function latestFirst(ticks: readonly { readonly scheduledAt: number }[]): number[] {

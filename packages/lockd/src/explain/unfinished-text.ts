@@ -1,7 +1,7 @@
 /** Words for what failed ticks have left undone. The CLI and the dashboard share them, so this must run in a browser. */
 import { lockdCommand, printable } from '@lockd/client/portable';
 import type { FailedItems } from '@lockd/client/schedule-format';
-import { errorText, relativeText } from './schedule-text.ts';
+import { errorText, REPORTED_TO, relativeText, thrownText } from './schedule-text.ts';
 import type { OpenTick, PendingRerun, UnfinishedState } from './unfinished-state.ts';
 
 /** The form in which `--tick` is the same in every time zone. */
@@ -29,12 +29,9 @@ export function idsText({ ids, count }: FailedItems, limit: number = ids.length)
 
 /** Returns a line for each kind of failure, like `charge: 1 failed with Error (code 402): 7033`. */
 export function failureLines({ items, error }: OpenTick, idLimit?: number): string[] {
+  const isNamed = error.name !== null || error.code !== null;
   if (items.length === 0)
-    return [
-      error.name === null && error.code === null
-        ? 'no failed item is recorded'
-        : `no item failed, but the run: ${errorText(error)}`,
-    ];
+    return [`the run ${isNamed ? thrownText(error) : 'crashed, or threw a value that has no name'}`];
   const lines = items.flatMap((kind) => {
     const ids = idsText(kind, idLimit);
     return kind.count === 0
@@ -45,6 +42,8 @@ export function failureLines({ items, error }: OpenTick, idLimit?: number): stri
   return [
     ...lines,
     ...Array.from(incomplete, (step) => `${printable(step, 'word')}: its list was not read to its end`),
+    // `each` rejects with an `AggregateError` of the errors above.
+    ...(isNamed && error.name !== 'AggregateError' ? [`the run ${thrownText(error)}`] : []),
   ];
 }
 
@@ -58,14 +57,25 @@ export function requestText(
   return `A rerun of the tick due at ${timeText(scheduledAt)}, requested ${relativeText(Math.min(requestedAt, nowMs), nowMs)}, ${progress}.`;
 }
 
-export function olderText(older: readonly number[]): string {
-  return `${older.length} earlier ${older.length === 1 ? 'tick is' : 'ticks are'} unfinished too: lockd schedules --json lists all.`;
+/** Returns where to find what the cluster does not store about these ticks. */
+export function unstoredNotes(ticks: readonly OpenTick[]): string[] {
+  const isCut = ticks.some(({ items }) => items.some(({ ids, count }) => ids.length < count));
+  return [
+    ...(ticks.length > 0
+      ? [`Error messages are not stored. The process that ran a tick has reported them ${REPORTED_TO}.`]
+      : []),
+    ...(isCut
+      ? [
+          'Only these IDs are stored, but a rerun covers all items. The error of each() has the other IDs, in its failures.',
+        ]
+      : []),
+  ];
 }
 
 /** Returns the lines of `lockd why`. */
 export function explainUnfinished(
   name: string,
-  { ticks, older, requests }: UnfinishedState,
+  { ticks, requests }: UnfinishedState,
   nowMs: number,
   timeText: (wallMs: number) => string,
 ): string[] {
@@ -74,7 +84,7 @@ export function explainUnfinished(
       `The tick due at ${timeText(tick.scheduledAt)} is unfinished. Until ${timeText(tick.until)}, ${rerunCommand(name, tick.scheduledAt)} runs ${tick.hasSteps ? 'the rest' : 'it again'}.`,
       ...failureLines(tick).map((line) => `  ${line}`),
     ]),
-    ...(older.length > 0 ? [olderText(older)] : []),
+    ...unstoredNotes(ticks),
     ...requests.map((request) => requestText(request, nowMs, timeText)),
   ];
 }

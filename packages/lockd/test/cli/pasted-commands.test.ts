@@ -41,7 +41,7 @@ describe.skipIf(LACKS_BASH)('the commands that the CLI prints, pasted into Bash'
     repair();
     const rerun = commandIn(listing, 'lockd schedules rerun');
     expect(why).toContain(`${rerun} runs the rest`);
-    expect(await paste(why, 'lockd schedules rerun', 'runs it again')).toContain('is requested');
+    expect(await paste(why, 'lockd schedules rerun', 'runs the rest')).toContain('is requested');
     await expect.poll(() => lockd('schedules')).not.toContain('Unfinished');
     expect(await lockd(...pastedArguments(rerun))).toContain('only `force` repeats');
   });

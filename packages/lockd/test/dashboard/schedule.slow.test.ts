@@ -51,7 +51,7 @@ describe('a schedule whose first run failed, viewed with a credential for one pr
   test('lockd why prints the latest run of a scheduled job, and an earlier failed run', async () => {
     const text = await printed('viewer', 'text');
     expect(text).toContain(`ago), succeeded on ${PLACE}.\n`);
-    expect(text).toContain(`ago), failed on ${PLACE}.`);
+    expect(text).toContain(`ago), failed on ${PLACE}, and is unfinished.`);
     expect(JSON.parse(await printed('viewer', 'json')).schedule).toMatchObject({
       failureCount: 1,
       failures: [{ outcome: 'failed', runs: [{ attempt: 1, host: hostname(), pid: process.pid }] }],
@@ -75,7 +75,8 @@ describe('a schedule whose first run failed, viewed with a credential for one pr
       await page.locator('nav [aria-current]', { hasText: 'Schedules' }).waitFor();
       const text = await page.locator('main').innerText();
       expect(text).not.toMatch(/\bfree\b/);
-      expect(text.split(NAME)).toHaveLength(2);
+      // In the heading, and in the command for a rerun.
+      expect(text.split(NAME)).toHaveLength(3);
       const outcomes = await page.locator('[data-title=Outcome]').allTextContents();
       expect(outcomes.filter((outcome) => outcome !== 'skipped').slice(-2)).toEqual(['succeeded', 'failed']);
       expect(await page.locator('[data-title=Where]').last().textContent()).toBe(PLACE);

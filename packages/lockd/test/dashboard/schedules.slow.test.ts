@@ -180,7 +180,8 @@ describe.skipIf(LACKS_CHROMIUM)('the schedules in the dashboard', { timeout: 120
     expect(facts[0]).toContain('DatabaseError (code 57P03)');
     await row.getByRole('link').click();
     await page.getByText('It is listed as failed').waitFor();
-    expect(await factsIn(page.locator('main'))).toEqual(facts);
+    expect(await factsIn(page.locator('main'))).toEqual(facts.map((fact) => fact.replace(/DatabaseError.*/, '')));
+    expect((await page.locator('main').innerText()).match(/DatabaseError \(code 57P03\)/g)).toHaveLength(1);
     expect(await page.locator('[data-title=Outcome]').count()).toBe(20);
     await screenshot('schedule-failed');
     await page.setViewportSize({ width: 340, height: 800 });

@@ -64,7 +64,7 @@ test('a rerun that fails is an outcome and a warning, and names the items that a
   broken.delete(1);
   expect(await rerun()).toMatchObject({ outcome: 'failed', error: { code: 'E402' } });
   expect([errors.length, warnings().at(-1)]).toEqual([1, expect.stringContaining('the rerun of the tick')]);
-  expect((await why()).text).toMatch(/1 failed with Error \(code E402\): 2$/);
+  expect((await why()).text).toMatch(/1 failed with Error \(code E402\): 2$/m);
 });
 
 test('a request whose session is lost before its write is not written with that session’s handle', async () => {

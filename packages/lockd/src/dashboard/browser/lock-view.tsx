@@ -16,11 +16,12 @@ import { type Chain, chainFrom, explainChain } from '../../explain/lock-text.ts'
 import { ownerText } from '../../explain/owner-text.ts';
 import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
 import { explainSchedule } from '../../explain/schedule-text.ts';
-import { readUnfinished, type UnfinishedState } from '../../explain/unfinished-state.ts';
+import { readUnfinished, timesIn, type UnfinishedState } from '../../explain/unfinished-state.ts';
 import { clusterNowMs } from './cluster-time.ts';
 import { connection } from './connection.ts';
 import { EndBadge, History } from './history.tsx';
 import { KindBadge } from './locks-view.tsx';
+import { pageOf } from './pager.tsx';
 import {
   ageText,
   Badge,
@@ -43,6 +44,7 @@ import { Unfinished } from './unfinished.tsx';
 
 /** Number of rows that a list shows until the user expands it. */
 const FIRST_ROWS = 5;
+const TICKS_SHOWN = 10;
 
 const STATE_TONES = { held: 'info', reserved: 'warn', awaited: 'warn', free: 'plain' } as const;
 
@@ -97,13 +99,15 @@ interface LockViewProps {
 /** One lock or schedule: what `lockd why` prints, its holders, its queue and its history. */
 export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
   const name = route.text;
-  const polled = useViewData(name, async (): Promise<Loaded> => {
+  const paging = { route, key: 'ticks', size: TICKS_SHOWN };
+  const polled = useViewData(route.options.get(paging.key) ?? '', async (): Promise<Loaded> => {
     const found = await chainFrom(name, READER);
     const [first] = found.names;
     const report = first && scheduleOf(first, clusterNowMs());
     if (!report) return found;
     const own = await loadRow(first.name);
-    return { ...found, listed: own, unfinished: await readUnfinished(first, report, own, READER, clusterNowMs()) };
+    const state = await readUnfinished(first, report, own, READER, clusterNowMs(), (count) => pageOf(paging, count));
+    return { ...found, listed: own, unfinished: state };
   });
   const { names: chain = [], isDeadlock = false, limiter, spread, itemOf, listed, unfinished } = polled.data ?? {};
   const [info, ...blockers] = chain;
@@ -114,7 +118,14 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
   const runs =
     schedule === undefined
       ? []
-      : explainSchedule(name, { ...schedule, lastSuccess }, nowMs, clockText, row !== undefined);
+      : explainSchedule(
+          name,
+          { ...schedule, lastSuccess },
+          nowMs,
+          clockText,
+          unfinished && timesIn(unfinished),
+          row !== undefined,
+        );
   const isSchedule = schedule !== undefined;
   const isInner = limiter !== undefined && limiter.part.role !== 'calls';
   const isElection = info !== undefined && roleOf(info)?.type === 'election';
@@ -176,7 +187,7 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
         )}
       </section>
       {row && <ScheduleSummary row={row} />}
-      {unfinished && <Unfinished name={name} state={unfinished} />}
+      {unfinished && <Unfinished name={name} state={unfinished} paging={paging} />}
       {schedule && <Ticks schedule={schedule} marks={row?.ticks ?? []} madeUp={unfinished?.madeUp ?? []} />}
       {spread && <SpreadMembers spread={spread} />}
       {info && !isInner && !spread && (

@@ -9,9 +9,10 @@ import { preciseDurationText } from '../../support/duration-text.ts';
 import { lossesIn } from './health.ts';
 import { EndBadge, HISTORY_POLL_MS, HOLDER, linkToHold } from './history.tsx';
 import { type Losses, LossReader, lossKeyOf } from './loss-reader.ts';
+import { Pager, pageOf } from './pager.tsx';
 import { Card, type Column, clockText, Missing, Name, Table } from './parts.tsx';
 import { type Polled, usePoll } from './polling.ts';
-import { linkTo, type Route, setOptions } from './route.ts';
+import { linkTo, type Route } from './route.ts';
 
 const LOSSES_SHOWN = 10;
 
@@ -90,14 +91,12 @@ export function LatestLosses({ status }: { readonly status: NodeStatus }): JSX.E
 
 /** Lists the lost locks whose names contain the route's text. The nodes search only by prefix, so the page filters. */
 export function FoundLosses({ route }: { readonly route: Route }): JSX.Element {
-  const { text, options } = route;
+  const { text } = route;
   const polled = useLosses();
   const rows = polled.data?.holds.filter(({ name = '' }) => name.toLowerCase().includes(text.toLowerCase()));
   const count = rows?.length ?? 0;
-  const lastPage = Math.max(1, Math.ceil(count / LOSSES_SHOWN));
-  const page = Math.min(lastPage, Math.max(1, Math.floor(Number(options.get('losses')) || 1)));
-  const [first, end] = [(page - 1) * LOSSES_SHOWN, Math.min(count, page * LOSSES_SHOWN)];
-  const turn = (step: number): void => setOptions(route, { losses: [String(page + step)] });
+  const paging = { route, key: 'losses', size: LOSSES_SHOWN };
+  const { first, end } = pageOf(paging, count);
   return (
     <LossCard
       title={
@@ -105,19 +104,7 @@ export function FoundLosses({ route }: { readonly route: Route }): JSX.Element {
           Latest losses of locks that contain <Name name={text} />
         </>
       }
-      aside={
-        lastPage > 1 && (
-          <div class="row">
-            <small>{`${first + 1} to ${end} of ${count}`}</small>
-            <button type="button" disabled={page === 1} onClick={() => turn(-1)}>
-              Later
-            </button>
-            <button type="button" disabled={page === lastPage} onClick={() => turn(1)}>
-              Earlier
-            </button>
-          </div>
-        )
-      }
+      aside={<Pager paging={paging} count={count} />}
       polled={polled}
       rows={rows?.slice(first, end)}
       empty={polled.data?.isMore === true ? 'No such loss was found.' : 'No such loss is recorded.'}

@@ -2,7 +2,9 @@ import type { LockClient, NameInfo } from '@lockd/client';
 import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import * as connection from '../../../src/cli/client/connection.ts';
+import * as query from '../../../src/cli/client/query.ts';
 import { why } from '../../../src/cli/commands/why.ts';
+import { CommandFailure, EXIT } from '../../../src/cli/common/exit-codes.ts';
 import { Settings } from '../../../src/cli/common/settings.ts';
 import { chainFrom, explain } from '../../../src/explain/lock-text.ts';
 import { redacted } from '../../../src/security/credential.ts';
@@ -21,6 +23,9 @@ async function setUp(options: TestConnectOptions = {}) {
     cluster.connect({ ...options, metadata: { app }, onReleaseError: () => {} });
   const [one, two, operator] = [await connect('one'), await connect('two'), await connect('operator')];
   vi.spyOn(connection, 'withClient').mockImplementation((_settings, use) => use(operator));
+  vi.spyOn(query, 'queryFor').mockRejectedValue(
+    new CommandFailure('the simulated cluster has no port', EXIT.unavailable),
+  );
   return {
     cluster,
     one,

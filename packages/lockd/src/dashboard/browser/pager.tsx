@@ -1,0 +1,43 @@
+import type { JSX } from 'preact';
+import { countText } from './parts.tsx';
+import { type Route, setOptions } from './route.ts';
+
+/** The pages of a list whose length is known. The route's option `key` has the number of the current one. */
+export interface Paging {
+  readonly route: Route;
+  readonly key: string;
+  readonly size: number;
+}
+
+/** Returns the current page of `count` rows. A list that has shrunk shows its last page. */
+export function pageOf(
+  { route, key, size }: Paging,
+  count: number,
+): { readonly number: number; readonly first: number; readonly end: number } {
+  const wanted = Math.floor(Number(route.options.get(key)) || 1);
+  const number = Math.max(1, Math.min(Math.ceil(count / size), wanted));
+  return { number, first: (number - 1) * size, end: Math.min(count, number * size) };
+}
+
+interface PagerProps {
+  readonly paging: Paging;
+  readonly count: number;
+  readonly labels?: readonly [back: string, forward: string];
+}
+
+export function Pager({ paging, count, labels = ['Later', 'Earlier'] }: PagerProps): JSX.Element | null {
+  if (count <= paging.size) return null;
+  const { number, first, end } = pageOf(paging, count);
+  const turn = (step: number): void => setOptions(paging.route, { [paging.key]: [String(number + step)] });
+  return (
+    <div class="row">
+      <small>{`${countText(first + 1)} to ${countText(end)} of ${countText(count)}`}</small>
+      <button type="button" disabled={first === 0} onClick={() => turn(-1)}>
+        {labels[0]}
+      </button>
+      <button type="button" disabled={end === count} onClick={() => turn(1)}>
+        {labels[1]}
+      </button>
+    </div>
+  );
+}
