@@ -1,30 +1,40 @@
 import { countAsHandled, Deferred } from '../errors/deferred.ts';
 import { DeadlineHeap, type HeapEntry } from '../time/deadline-heap.ts';
 
-/** A call with a `load` of 1 moves its group back by so many turns. */
-const TURNS_PER_LOAD = 10_000;
-/** The fraction of a turn keeps groups with the same turn in their order of arrival. */
-const FRACTIONS = 2 ** 20;
-/** A sum of loads has rounding errors. */
+/** Converts a call's `load` into the integer units of virtual time, by which `Backlog` orders the groups. */
+const VIRTUAL_TIME_PER_LOAD = 10_000;
+/**
+ * Orders groups that have the same virtual finish time. Each group's time gets the fraction `arrivals / TIE_BREAKERS`
+ * added, so that the group which arrived first is admitted first.
+ */
+const TIE_BREAKERS = 2 ** 20;
+/**
+ * The backlog stops admitting calls when the `load` of the admitted ones adds up to this. It stands for 1, with a
+ * tolerance for floating-point errors in the sum.
+ */
 const FULL_LOAD = 0.999;
 
-/** What a call needs. `setLimits` can change it while the call waits. */
+/** What the backlog must know about a call to admit it. */
 export interface Demand {
+  /** The limiter's `concurrency`, which also bounds the number of admitted calls. */
   readonly concurrency: number;
-  /** Its share of what one client may ask of the rates at once. */
+  /**
+   * The call's estimate as a fraction of the rate's `maxRequestedCost`, for the rate where that fraction is largest.
+   */
   readonly load: number;
 }
 
 /**
- * The place of a call, which resolves when it may ask the cluster. The places of a group are linked, because a Set would
- * keep the cancelled ones for as long as an iterator stands before them.
+ * One call in the backlog. Its promise resolves when the call is admitted. The entries of a group form a linked list,
+ * so that a cancelled entry is removed, and its memory freed, at once.
  */
-export class Place extends Deferred<void> {
+export class BacklogEntry extends Deferred<void> {
   readonly groupName: string;
+  /** Returns the call's present demand, which `setLimits` can change while the call waits. */
   readonly demand: () => Demand;
-  earlier: Place | undefined;
-  later: Place | undefined;
-  /** Set once the call may ask. */
+  previous: BacklogEntry | undefined;
+  next: BacklogEntry | undefined;
+  /** The demand with which the call was admitted. Undefined until then. */
   admitted: Demand | undefined;
 
   constructor(groupName: string, demand: () => Demand) {
@@ -35,116 +45,128 @@ export class Place extends Deferred<void> {
   }
 }
 
-/** The calls of one group that may not ask yet. `dueMs` is the turn of the first. */
+/** The calls of one group that are not admitted yet, in their order of arrival. */
 class Group implements HeapEntry {
+  /** The virtual finish time of the group's first call. It is not in milliseconds: `DeadlineHeap` dictates the name. */
   dueMs = 0;
   heapIndex = -1;
   size = 0;
-  first: Place | undefined;
-  #last: Place | undefined;
+  first: BacklogEntry | undefined;
+  #last: BacklogEntry | undefined;
 
-  add(place: Place): void {
-    place.earlier = this.#last;
-    if (this.#last === undefined) this.first = place;
-    else this.#last.later = place;
-    this.#last = place;
+  add(entry: BacklogEntry): void {
+    entry.previous = this.#last;
+    if (this.#last === undefined) this.first = entry;
+    else this.#last.next = entry;
+    this.#last = entry;
     this.size += 1;
   }
 
-  remove(place: Place): void {
-    const { earlier, later } = place;
-    if (earlier === undefined) this.first = later;
-    else earlier.later = later;
-    if (later === undefined) this.#last = earlier;
-    else later.earlier = earlier;
-    place.earlier = place.later = undefined;
+  remove(entry: BacklogEntry): void {
+    const { previous, next } = entry;
+    if (previous === undefined) this.first = next;
+    else previous.next = next;
+    if (next === undefined) this.#last = previous;
+    else next.previous = previous;
+    entry.previous = entry.next = undefined;
     this.size -= 1;
   }
 }
 
 /**
- * The calls of one limiter that wait on one client. Only a few ask the cluster at a time, however many groups there are.
- * The groups take turns, in proportion to the costs of their calls.
+ * Calls of one limiter that wait in this process. The backlog admits only a few of them at a time, and only an admitted
+ * call sends requests to the cluster.
+ *
+ * The order is that of fair queuing. The first call of each group has a virtual finish time: the backlog's virtual time
+ * when the call became first, plus the call's load. The call with the earliest finish time is admitted next, and the
+ * virtual time advances to that finish time. So all waiting groups are admitted the same load.
  */
 export class Backlog {
-  /** The number of calls, including those that ask. */
+  /** The number of calls that have entered and not left, whether they are admitted or not. */
   size = 0;
   readonly #groups = new Map<string, Group>();
-  readonly #turns = new DeadlineHeap<Group>();
-  #turn = 0;
+  readonly #byFinishTime = new DeadlineHeap<Group>();
+  #virtualTime = 0;
   #arrivals = 0;
-  #askingCount = 0;
-  #askingLoad = 0;
-  #maxAsking = Number.POSITIVE_INFINITY;
+  #admittedCount = 0;
+  #admittedLoad = 0;
+  /**
+   * The most calls that may be admitted at once. It grows while concurrency permits are free, so that the time of a
+   * commit does not limit the throughput. It shrinks while they are not, so that a new group finds few calls ahead of
+   * it in the cluster's queue.
+   */
+  #maxAdmitted = Number.POSITIVE_INFINITY;
 
-  /** The number of the group's calls that may not ask yet. */
+  /** Returns the number of the group's calls that are not admitted yet. */
   sizeOf(groupName: string): number {
     return this.#groups.get(groupName)?.size ?? 0;
   }
 
-  /** Returns whether the call may ask at once. It must `leave` in any case. */
-  enter(place: Place, mayOvertake: boolean): boolean {
+  /** Adds a call, and returns whether it is admitted at once. In either case, the call must `leave` later. */
+  enter(entry: BacklogEntry, skipsBacklog: boolean): boolean {
     this.size += 1;
-    if (mayOvertake || (this.#groups.size === 0 && this.#hasRoomFor(place))) {
-      this.#admit(place);
+    if (skipsBacklog || (this.#groups.size === 0 && this.#hasRoomFor(entry))) {
+      this.#admit(entry);
       return true;
     }
-    const group = this.#groups.get(place.groupName) ?? new Group();
-    this.#groups.set(place.groupName, group);
-    group.add(place);
-    if (group.size === 1) this.#giveTurn(group, place);
+    const group = this.#groups.get(entry.groupName) ?? new Group();
+    this.#groups.set(entry.groupName, group);
+    group.add(entry);
+    if (group.size === 1) this.#schedule(group, entry);
     return false;
   }
 
   /**
-   * `wasQueued` means that the call had to wait for a permit. While permits are free, many calls ask at once, so that the
-   * time of a commit does not limit them. Otherwise few do, so that a new group soon has its turn.
+   * Removes a call that has started or failed. `wasQueued` is true if the cluster queued it for a concurrency permit.
    */
-  leave(place: Place, wasQueued: boolean): void {
-    const { admitted } = place;
+  leave(entry: BacklogEntry, wasQueued: boolean): void {
+    const { admitted } = entry;
     this.size -= 1;
-    if (admitted === undefined) this.#unlink(place);
+    if (admitted === undefined) this.#unlink(entry);
     else {
-      const most = Math.min(this.#maxAsking, admitted.concurrency);
-      this.#maxAsking = wasQueued ? Math.ceil(most / 2) : most + 1;
-      this.#askingCount -= 1;
-      this.#askingLoad = this.#askingCount === 0 ? 0 : this.#askingLoad - admitted.load;
+      const most = Math.min(this.#maxAdmitted, admitted.concurrency);
+      this.#maxAdmitted = wasQueued ? Math.ceil(most / 2) : most + 1;
+      this.#admittedCount -= 1;
+      this.#admittedLoad = this.#admittedCount === 0 ? 0 : this.#admittedLoad - admitted.load;
     }
     this.admitNext();
   }
 
+  /** Admits calls in the order of their virtual finish times, for as long as there is room. */
   admitNext(): void {
-    for (let group = this.#turns.first; group !== undefined; group = this.#turns.first) {
-      const place = group.first as Place;
-      if (!this.#hasRoomFor(place)) return;
-      this.#turn = Math.floor(group.dueMs);
-      this.#unlink(place);
-      if (group.first !== undefined) this.#giveTurn(group, group.first);
-      this.#admit(place);
+    for (let group = this.#byFinishTime.first; group !== undefined; group = this.#byFinishTime.first) {
+      const entry = group.first as BacklogEntry;
+      if (!this.#hasRoomFor(entry)) return;
+      this.#virtualTime = Math.floor(group.dueMs);
+      this.#unlink(entry);
+      if (group.first !== undefined) this.#schedule(group, group.first);
+      this.#admit(entry);
     }
   }
 
-  #giveTurn(group: Group, first: Place): void {
-    const turns = Math.max(1, Math.round(first.demand().load * TURNS_PER_LOAD));
-    this.#turns.add(group, this.#turn + turns + (this.#arrivals++ % FRACTIONS) / FRACTIONS);
+  #schedule(group: Group, first: BacklogEntry): void {
+    const duration = Math.max(1, Math.round(first.demand().load * VIRTUAL_TIME_PER_LOAD));
+    this.#byFinishTime.add(group, this.#virtualTime + duration + (this.#arrivals++ % TIE_BREAKERS) / TIE_BREAKERS);
   }
 
-  #unlink(place: Place): void {
-    const group = this.#groups.get(place.groupName) as Group;
-    group.remove(place);
+  #unlink(entry: BacklogEntry): void {
+    const group = this.#groups.get(entry.groupName) as Group;
+    group.remove(entry);
     if (group.size > 0) return;
-    this.#turns.remove(group);
-    this.#groups.delete(place.groupName);
+    this.#byFinishTime.remove(group);
+    this.#groups.delete(entry.groupName);
   }
 
-  #hasRoomFor(place: Place): boolean {
-    return this.#askingLoad < FULL_LOAD && this.#askingCount < Math.min(this.#maxAsking, place.demand().concurrency);
+  #hasRoomFor(entry: BacklogEntry): boolean {
+    return (
+      this.#admittedLoad < FULL_LOAD && this.#admittedCount < Math.min(this.#maxAdmitted, entry.demand().concurrency)
+    );
   }
 
-  #admit(place: Place): void {
-    place.admitted = place.demand();
-    this.#askingCount += 1;
-    this.#askingLoad += place.admitted.load;
-    place.resolve();
+  #admit(entry: BacklogEntry): void {
+    entry.admitted = entry.demand();
+    this.#admittedCount += 1;
+    this.#admittedLoad += entry.admitted.load;
+    entry.resolve();
   }
 }

@@ -1,32 +1,35 @@
-import { Block } from './block.ts';
-import { Charge } from './charge.ts';
-import type { Quota } from './quota.ts';
-import type { Shared } from './shared.ts';
+import type { LimiterContext } from './context.ts';
+import { CountedCost } from './counted-cost.ts';
+import { PermitSet } from './permit-set.ts';
+import type { RateLimit } from './rate-limit.ts';
 
 /**
- * Takes permits for what a call has spent beyond its estimate. If none are free, later calls queue behind the request.
- * Resolves when the cluster has the request, or has not responded in time.
+ * Acquires permits for an excess, which is what a call has cost beyond its estimate. If the rate is used up, the
+ * acquire waits in the semaphore's queue, and so delays later calls. Resolves when the acquire is granted, is queued or
+ * has failed, and at the latest after the client's `releaseTimeout`.
  */
-export function chargeExcess({ parts: { core }, ledger }: Shared, quota: Quota, cost: number): Promise<void> {
+export function countExcess(context: LimiterContext, rate: RateLimit, excess: number): Promise<void> {
+  const { parts, waitingExcesses } = context;
+  const { core } = parts;
   const { timers } = core;
   const { promise, resolve } = Promise.withResolvers<void>();
   const alarm = timers.alarmIn(core.releaseTimeoutMs, timers.now(), () => resolve());
-  const block = new Block(core, quota, cost);
+  const set = new PermitSet(core, rate, excess);
   const onGranted = (): void => {
-    const [charge] = Charge.allOf(ledger, block, [cost]);
+    const [counted] = CountedCost.addAll(context, set, [excess]);
     const nowMs = timers.now().monotonicMs;
-    charge?.begin(nowMs);
-    charge?.end(nowMs, cost);
+    counted?.begin(nowMs);
+    counted?.end(nowMs, excess);
   };
   const onQueued = (): void => {
-    ledger.debts.set(quota.wireName, paid);
+    waitingExcesses.set(rate.wireName, settled);
     resolve();
   };
-  const paid: Promise<void> = block
-    .ask(false, onQueued)
-    .then(onGranted, () => block.release())
+  const settled: Promise<void> = set
+    .acquire(false, onQueued)
+    .then(onGranted, () => set.release())
     .finally(() => {
-      if (ledger.debts.get(quota.wireName) === paid) ledger.debts.delete(quota.wireName);
+      if (waitingExcesses.get(rate.wireName) === settled) waitingExcesses.delete(rate.wireName);
       resolve();
     });
   return promise.finally(() => timers.waits.remove(alarm));

@@ -7,47 +7,57 @@ import { Acquire } from '../session/acquire.ts';
 import type { Session } from '../session/session.ts';
 import type { Instant } from '../time/clock.ts';
 
-/** Permits that the lock table has granted. */
+/** The lock table's grant of one chunk of permits. */
 export interface Grant {
   readonly session: Session;
   readonly handle: number;
-  /** A time before their `minHold` last began. */
-  readonly since: Instant;
+  /** When the client sent a message that preceded the grant, or its latest re-entry. The `minHold` began after that. */
+  readonly grantedAfter: Instant;
 }
 
-export interface BlockRequestSpec {
+interface ChunkAcquireSpec {
   readonly wireName: string;
   readonly options: AcquireOptions & { readonly minHoldMs: number };
   readonly isTry: boolean;
-  /** An earlier grant of the same permits. While that lasts, the request re-enters it, and does not queue. */
+  /**
+   * The chunk's earlier grant, if any. While that grant lasts, the acquire re-enters it, and so does not have to queue.
+   */
   readonly earlier: Grant | undefined;
   onQueued(): void;
   onGranted(grant: Grant): void;
 }
 
-/** Frees permits at once, or with `isUsed` leaves them to the leader's timer. */
-export function endGrant(core: ClientCore, { session, handle }: Omit<Grant, 'since'>, isUsed: boolean): void {
+/**
+ * Ends a grant. With `keepsMinHold`, its permits stay taken until their `minHold` ends. Otherwise they are free at
+ * once.
+ */
+export function endGrant(
+  core: ClientCore,
+  { session, handle }: Omit<Grant, 'grantedAfter'>,
+  keepsMinHold: boolean,
+): void {
   if (session.isOver || !core.acceptsOperations) return;
-  session.submitUrgent(new Discard(handle, isUsed));
+  session.submitUrgent(new Discard(handle, keepsMinHold));
   core.flushSoon();
 }
 
 /**
- * One acquire for a `Block`. It asks for no confirmation, so the `minHold` applies from the grant on. No work runs under
- * the permits, so the session does not follow their state afterwards, and `close()` does not wait for them.
+ * The acquire of one chunk of a `PermitSet`. Unlike an ordinary acquire, its `minHold` applies from the grant on,
+ * without a confirmation from the client. No function runs under these permits, so the session stops tracking them once
+ * they are granted, and `close()` does not wait for them.
  */
-export class BlockRequest extends Acquire {
+export class ChunkAcquire extends Acquire {
   readonly hasHold = false;
   readonly wantsDelay = false;
   readonly isReentry: boolean;
   needsUpdates = false;
   readonly #core: ClientCore;
-  readonly #spec: BlockRequestSpec;
+  readonly #spec: ChunkAcquireSpec;
   readonly #answered = new Deferred<void>();
   #session: Session;
   #isOver = false;
 
-  constructor(core: ClientCore, spec: BlockRequestSpec) {
+  constructor(core: ClientCore, spec: ChunkAcquireSpec) {
     super();
     this.#core = core;
     this.#spec = spec;
@@ -56,14 +66,14 @@ export class BlockRequest extends Acquire {
     countAsHandled(this.#answered.promise);
   }
 
-  /** Resolves at the grant, or at `cancel`. */
+  /** Sends the acquire. Resolves when it is granted or cancelled, and rejects if it is refused. */
   send(): Promise<void> {
     this.#session.submit(this);
     this.#core.flushSoon();
     return this.#answered.promise;
   }
 
-  /** Has no effect once the permits are granted. */
+  /** Withdraws the acquire. Has no effect once the permits are granted. */
   cancel(): void {
     if (this.#isOver) return;
     if (this.seq === 0) this.#session.withdraw(this);
@@ -85,7 +95,8 @@ export class BlockRequest extends Acquire {
   message(session: number, seq: number, acked: number): ClientMessage {
     const { wireName, options, isTry, earlier } = this.#spec;
     const sent = this.isReentry && earlier !== undefined ? { ...options, reenter: [earlier.handle] } : options;
-    // The lease frees the permits of a crashed process before its session has expired.
+    // The `minHold` is also sent as the lease, so that the permits of a crashed process need not wait for its session
+    // to end.
     return ['acquire', session, seq, acked, wireName, isTry ? 0 : LIMITS.maxDurationMs, options.minHoldMs, sent];
   }
 
@@ -100,15 +111,16 @@ export class BlockRequest extends Acquire {
     if (this.#isOver) return;
     const session = this.#session;
     this.#end();
-    // A re-entry has passed its `minHold` on to the earlier grant.
+    // `shares` marks a re-entry. It has restarted the `minHold` of the earlier grant, so its own handle is no longer
+    // needed.
     if (detail?.shares !== undefined) this.#undo();
-    const since = session.notBefore(detail?.after ?? this.seq, this) as Instant;
-    this.#spec.onGranted({ session, handle: detail?.shares ?? this.seq, since });
+    const grantedAfter = session.notBefore(detail?.after ?? this.seq, this) as Instant;
+    this.#spec.onGranted({ session, handle: detail?.shares ?? this.seq, grantedAfter });
     this.#answered.resolve();
   }
 
   refused(refusal: Refusal): undefined {
-    // A waiting request is refused if `setLimits` has left fewer permits than it asks for.
+    // A queued acquire is refused if `setLimits` lowers the limit below its size. The batch should then try again.
     this.abandoned(refusalError(this.needsUpdates ? { ...refusal, retryable: true } : refusal));
   }
 

@@ -1,16 +1,16 @@
-/** The permit of the semaphore with a limiter's name. Each call runs under one, which enforces the `concurrency`. */
-
 import { HeldLock } from '../api/held-lock.ts';
 import { LOCK } from '../api/results.ts';
 import { LockdError } from '../errors/errors.ts';
 import { LIMITER_METADATA, leaseFor } from '../protocol/index.ts';
 import { shortened } from '../support/printable.ts';
+import type { LimiterContext } from './context.ts';
 import { hasConcurrency, type Limits } from './limiter-options.ts';
-import { CONCURRENCY } from './obstacle.ts';
-import { SLACK_MS } from './quota.ts';
-import type { Shared } from './shared.ts';
+import { FRESH_MS } from './rate-limit.ts';
+import { CONCURRENCY } from './wait-reason.ts';
 
-/** The group is metadata only for operators, so a long one must not fail the call. */
+/**
+ * A group's name is cut to this length in the permit's metadata. Only operators read it, so it must not fail the call.
+ */
 const MAX_GROUP_SHOWN = 200;
 
 interface PermitRequest {
@@ -23,8 +23,11 @@ interface PermitRequest {
   readonly onQueued: () => void;
 }
 
-/** A permit whose call has not started yet. */
-export class Permit {
+/**
+ * A permit of the semaphore that has the limiter's name, from its grant until its call starts. Every call runs under
+ * such a permit, which enforces the `concurrency`.
+ */
+export class ConcurrencyPermit {
   readonly lock: HeldLock;
   readonly #maxHoldMs: number;
   readonly #leaseMs: number | undefined;
@@ -38,40 +41,42 @@ export class Permit {
       this.#endRenewals = HeldLock.holdOf(lock).host.timers.every(leaseMs / 3, () => void this.renew());
   }
 
-  /** Throws `CONCURRENCY` if the request does not wait, and no permit is free. */
-  static async take({ parts: { acquiring }, ledger }: Shared, request: PermitRequest): Promise<Permit> {
+  /** Waits for a permit. With `isTry`, it throws the wait reason `CONCURRENCY` instead if no permit is free. */
+  static async acquire(context: LimiterContext, request: PermitRequest): Promise<ConcurrencyPermit> {
+    const { acquiring, core } = context.parts;
     const { name, group, isTry, background, signal, onQueued } = request;
     const { concurrency, mark, maxHoldMs = 0 } = request.limits;
-    // The lease frees the permit after `maxHold` even if this process has crashed. Without a limit, nobody waits for it.
-    const lease = maxHoldMs > 0 && hasConcurrency(request.limits) ? leaseFor(maxHoldMs + SLACK_MS) : undefined;
+    // A lease frees the permit after `maxHold`, even if this process has crashed. Without a `concurrency`, no call
+    // waits for the permit, so it needs no lease.
+    const lease = maxHoldMs > 0 && hasConcurrency(request.limits) ? leaseFor(maxHoldMs + FRESH_MS) : undefined;
     const metadata = {
       [LIMITER_METADATA.call]: mark,
       ...(group !== '' && { group: shortened(group, MAX_GROUP_SHOWN) }),
     };
     const options = { wait: isTry ? 0 : Number.POSITIVE_INFINITY, signal, metadata, lease, background };
-    const askedMs = ledger.timers.now().monotonicMs;
+    const sentMs = core.timers.now().monotonicMs;
     try {
       const hooks = { onWaiting: onQueued };
       const lock = await acquiring.acquire('limiter.run', LOCK, name, options, { permits: concurrency }, hooks);
-      ledger.commitMs = Math.min(ledger.commitMs, ledger.timers.now().monotonicMs - askedMs);
-      return new Permit(lock as HeldLock, maxHoldMs, lease);
+      context.fastestCommitMs = Math.min(context.fastestCommitMs, core.timers.now().monotonicMs - sentMs);
+      return new ConcurrencyPermit(lock as HeldLock, maxHoldMs, lease);
     } catch (error) {
       const isBusy = error instanceof LockdError && error.code === 'LOCKD_BUSY' && error !== signal.reason;
       throw isBusy ? CONCURRENCY : error;
     }
   }
 
-  /** Whether it is held, and its lease covers `maxHold`. */
+  /** Whether a call may start under the permit: it is still held, and its lease will last for the whole `maxHold`. */
   get isValid(): boolean {
     return this.lock.held && HeldLock.holdOf(this.lock).leaseRemainingMs >= this.#maxHoldMs;
   }
 
-  /** A failure needs no handling, because the permit is checked before the start. */
+  /** Extends the permit's lease. A failure is ignored, because the call checks `isValid` before it starts. */
   async renew(): Promise<void> {
     if (this.#leaseMs !== undefined && this.lock.held) await this.lock.extend(this.#leaseMs).catch(() => {});
   }
 
-  /** Returns the lock for the function, which then releases it. */
+  /** Stops renewing the lease, and returns the permit's lock. The caller must release that lock. */
   use(): HeldLock {
     this.#endRenewals?.();
     return this.lock;

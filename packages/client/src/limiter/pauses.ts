@@ -1,0 +1,68 @@
+import type { ClientParts } from '../api/acquiring.ts';
+import { HeldLock } from '../api/held-lock.ts';
+import { LOCK } from '../api/results.ts';
+import { countAsHandled } from '../errors/deferred.ts';
+import { LIMITS, type NameInfo, pauseNameOf } from '../protocol/index.ts';
+
+/** For how long the calls of one limiter share a read of its pause, instead of sending their own. */
+const CACHE_MS = 100;
+
+/**
+ * Reads and writes the pauses of limiters. A pause is a permit of the semaphore `NAME/lockd:pause` that is released at
+ * once, with the pause's length as its `minHold`. The limiter is paused while that semaphore has a reservation.
+ */
+export class Pauses {
+  readonly #parts: ClientParts;
+  /** The cached result of `restMs` for each limiter's name. `untilMs` is Infinity while this client writes a pause. */
+  readonly #cache = new Map<string, { readonly restMs: Promise<number>; readonly untilMs: number }>();
+
+  constructor(parts: ClientParts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves with the time until the limiter's last pause ends, or with 0 if the limiter is not paused. */
+  restMs(name: string): Promise<number> {
+    const { core, names } = this.#parts;
+    const cached = this.#cache.get(name);
+    const nowMs = core.timers.now().monotonicMs;
+    if (cached !== undefined && nowMs < cached.untilMs) return cached.restMs;
+    const read = core.calls.read('inspect', [names.wire(pauseNameOf(name))]) as Promise<NameInfo>;
+    const restMs = read.then(restOfPauseMs);
+    core.timers.lastingAlarmIn(CACHE_MS, this.#store(name, restMs, nowMs + CACHE_MS), false);
+    return restMs;
+  }
+
+  /** Whether this client has sent a pause of the limiter, and is still waiting for the cluster to store it. */
+  isWriting(name: string): boolean {
+    return this.#cache.get(name)?.untilMs === Number.POSITIVE_INFINITY;
+  }
+
+  async write(name: string, ms: number): Promise<void> {
+    const { core, acquiring } = this.#parts;
+    const options = { wait: 0, timeout: core.requestTimeoutMs, minHold: `${ms}ms`, background: true } as const;
+    const extra = { permits: LIMITS.maxPermits, confirms: false };
+    // Caching the pause stops this client's calls at once. A read from the cluster could overtake the write, and miss
+    // it.
+    const evict = this.#store(name, Promise.resolve(ms), Number.POSITIVE_INFINITY);
+    try {
+      const permit = await acquiring.acquire('limiter.pause', LOCK, pauseNameOf(name), options, extra, {
+        shownName: name,
+      });
+      await HeldLock.dispose(permit as HeldLock);
+    } finally {
+      evict();
+    }
+  }
+
+  /** Caches a result of `restMs`. Returns a function that evicts it, unless a later result has replaced it. */
+  #store(name: string, restMs: Promise<number>, untilMs: number): () => void {
+    countAsHandled(restMs);
+    this.#cache.set(name, { restMs, untilMs });
+    return () => void (this.#cache.get(name)?.restMs === restMs && this.#cache.delete(name));
+  }
+}
+
+function restOfPauseMs({ holderCount, reservations = [] }: NameInfo): number {
+  // A holder is a pause whose permit is not released yet. Its length is not visible, so it counts until the next read.
+  return Math.max(holderCount > 0 ? CACHE_MS : 0, ...reservations.map(({ restMs }) => Math.max(1, restMs)));
+}

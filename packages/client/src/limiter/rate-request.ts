@@ -1,0 +1,33 @@
+import { countAsHandled, Deferred } from '../errors/deferred.ts';
+import type { Limits } from './limiter-options.ts';
+import type { RateApproval } from './rate-approval.ts';
+
+/**
+ * One call's request for the approval of all its rates. When its promise resolves, `approval` is set, unless
+ * `setLimits` has replaced the limits meanwhile. The call must then make a new request.
+ */
+export class RateRequest extends Deferred<void> {
+  readonly limits: Limits;
+  readonly group: string;
+  /** The call's estimate for each of `limits.rates`. */
+  readonly costs: readonly number[];
+  /** Whether the call has `wait: 0`, so that the request fails instead of waiting. */
+  readonly isTry: boolean;
+  /**
+   * Called when the request turns out to wait for a used-up rate or a pause, and not just for the cluster's response.
+   */
+  readonly onWaiting: () => void;
+  /** The `RateBatch` that is acquiring permits for this request, if any. */
+  batch: { remove(request: RateRequest): void } | undefined;
+  approval: RateApproval | undefined;
+
+  constructor(limits: Limits, group: string, costs: readonly number[], isTry: boolean, onWaiting: () => void) {
+    super();
+    countAsHandled(this.promise);
+    this.limits = limits;
+    this.group = group;
+    this.costs = costs;
+    this.isTry = isTry;
+    this.onWaiting = onWaiting;
+  }
+}
