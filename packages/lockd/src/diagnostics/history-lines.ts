@@ -6,7 +6,15 @@
  */
 
 import { printableJson } from '@lockd/client/portable';
-import { type HoldInfo, isLossCause, type PastHold, type Period } from '@lockd/client/protocol';
+import {
+  type HoldInfo,
+  isLossCause,
+  itemOfMark,
+  type PastHold,
+  type Period,
+  ROLE_METADATA,
+} from '@lockd/client/protocol';
+import { LossQuota } from '../explain/loss-quota.ts';
 import { covers } from '../security/credential.ts';
 import { commonPrefix, type Exceptions, NameCover } from './name-cover.ts';
 
@@ -38,13 +46,14 @@ interface Removal extends Exceptions {
 /** Values of `Removal.of` for other causes. No credential can have such a name, because of the parentheses. */
 const [EARLIER_FILES, RATE_LIMIT] = ['(earlier files)', '(rate limit)'];
 const KEY_EXPIRIES = '(key expiries)';
+const ITEMS = '(items)';
 
 /**
  * Returns the share of the rate limit and of the disk space that a record uses. Each credential has one for its locks,
- * and one for its key expiries. Clients without a credential count as one credential.
+ * one for its key expiries, and one for the items of its spreads. Clients without a credential count as one credential.
  */
-export function shareOf(credential = '', isKeyExpiry = false): string {
-  return isKeyExpiry ? credential + KEY_EXPIRIES : credential;
+export function shareOf(credential = '', isKeyExpiry = false, isItem = false): string {
+  return credential + (isKeyExpiry ? KEY_EXPIRIES : isItem ? ITEMS : '');
 }
 
 interface Line {
@@ -79,6 +88,8 @@ const NAME_START = '{"name":';
 const HOLD_START = Buffer.from('","hold":{');
 const HOLD_HEAD = /^"since":(\d+),("isApproximate":true,)?"until":(\d+),"cause":"([a-z-]+)"(,"isKeyExpiry")?/;
 const HOLD_HEAD_BYTES = 128;
+/** It cannot occur inside a text either. */
+const ITEM_MARK = new RegExp(`[{,]${RegExp.escape(JSON.stringify(ROLE_METADATA.item))}:"(\\d+)"`);
 const NEWLINE = 10;
 /** Maximum number of covered periods to keep. The time before them is reported as one gap. */
 const MAX_PERIODS = 1000;
@@ -107,14 +118,14 @@ export function beganBy(
  * current span, which has not been written yet.
  */
 export async function search(store: HistoryStore, query: HistoryQuery, open: Span | undefined): Promise<Records> {
-  const holds: PastHold[] = [];
+  const found = new LossQuota<PastHold>(query.limit + 1);
   // Sorted with the latest span first.
   let spans: Span[] = open === undefined ? [] : [open];
   let removedUntil = -1;
   let keyExpiryCount = 0;
   const isLostOnly = query.search?.isLostOnly === true;
   for await (const { bytes, isCut } of store.chunks()) {
-    holds.push(...holdsIn(bytes, query, query.limit + 1 - holds.length, () => keyExpiryCount++));
+    offerHolds(bytes, query, found, () => keyExpiryCount++);
     const own = spansIn(bytes);
     spans = spans.concat(own.toReversed());
     for (const removal of removalsIn(bytes))
@@ -124,14 +135,18 @@ export async function search(store: HistoryStore, query: HistoryQuery, open: Spa
     // shortly after its period ends. So the two oldest spans may have had records among the lost lines, and are
     // dropped.
     if (isCut) spans = spans.slice(0, -2);
-    if (holds.length > query.limit || (own[0]?.until ?? Number.POSITIVE_INFINITY) < query.since) break;
+    if (found.isFull || (own[0]?.until ?? Number.POSITIVE_INFINITY) < query.since) break;
   }
   const complete = spans
     .filter(
       (span) => span.until > removedUntil && (!concerns(span, query) || (isLostOnly && span.hasAllLosses === true)),
     )
     .map(({ since, until }) => ({ since: Math.max(since, removedUntil + 1), until }));
-  return { holds, covered: union(complete).slice(-MAX_PERIODS), ...(keyExpiryCount > 0 && { keyExpiryCount }) };
+  return {
+    holds: found.losses,
+    covered: union(complete).slice(-MAX_PERIODS),
+    ...(keyExpiryCount > 0 && { keyExpiryCount }),
+  };
 }
 
 /**
@@ -147,17 +162,16 @@ function concerns({ except = [], exceptPrefixes = [] }: Exceptions, query: Histo
   );
 }
 
-/** Returns the last `count` records in `bytes` that match the query, latest first. */
-function holdsIn(bytes: Buffer, query: HistoryQuery, count: number, onOmittedExpiry: () => void): PastHold[] {
+/** Offers the records in `bytes` that match the query, latest first. */
+function offerHolds(bytes: Buffer, query: HistoryQuery, found: LossQuota<PastHold>, onOmittedExpiry: () => void): void {
   const { prefixes, isLostOnly = false } = query.search ?? {};
-  if (prefixes?.length === 0) return [];
+  if (prefixes?.length === 0) return;
   const start =
     prefixes === undefined
       ? `${JSON.stringify(query.name)},`
       : JSON.stringify(commonPrefix(prefixes[0] ?? '', prefixes.at(-1) ?? '')).slice(0, -1);
-  const holds: PastHold[] = [];
   for (const [from, to] of rangesIn(bytes, NAME_START + start).toReversed()) {
-    if (holds.length >= count) break;
+    if (found.isFull) break;
     // Filter on the raw bytes first. Parsing every line as JSON could take seconds.
     const nameEnd = bytes.indexOf(HOLD_START, from) + 1;
     if (nameEnd <= from || nameEnd > to) continue;
@@ -168,16 +182,18 @@ function holdsIn(bytes: Buffer, query: HistoryQuery, count: number, onOmittedExp
     if (isLostOnly && !isLossCause(cause)) continue;
     const began = { since: Number(since), ...(approximate !== undefined && { isApproximate: true as const }) };
     if (!beganBy(began, query.until, Number(until))) continue;
-    if (prefixes !== undefined && !covers(prefixes, parse(`${bytes.toString('utf8', from, nameEnd)}}`).name ?? ''))
-      continue;
+    const name = prefixes && (parse(`${bytes.toString('utf8', from, nameEnd)}}`).name ?? '');
+    if (prefixes !== undefined && !covers(prefixes, name ?? '')) continue;
     if (isLostOnly && keyExpiry !== undefined) {
       onOmittedExpiry();
       continue;
     }
-    const { name, hold } = parse(bytes.toString('utf8', from, to));
-    if (name !== undefined && hold !== undefined) holds.push(prefixes === undefined ? hold : { name, ...hold });
+    const mark = isLostOnly && name !== undefined ? ITEM_MARK.exec(bytes.toString('latin1', headAt, to)) : null;
+    found.offer(itemOfMark(name ?? '', mark?.[1])?.spread, () => {
+      const { hold } = parse(bytes.toString('utf8', from, to));
+      return hold === undefined || name === undefined ? hold : { name, ...hold };
+    });
   }
-  return holds;
 }
 
 /** Returns the bytes that the records of each share take. */
@@ -190,8 +206,8 @@ export function sizesIn(bytes: Buffer): ReadonlyMap<string, number> {
   return sizes;
 }
 
-function shareOfHold({ identity, isKeyExpiry }: PastHold): string {
-  return shareOf(identity?.credential, isKeyExpiry);
+function shareOfHold({ identity, isKeyExpiry, metadata }: PastHold): string {
+  return shareOf(identity?.credential, isKeyExpiry, metadata?.[ROLE_METADATA.item] !== undefined);
 }
 
 /**

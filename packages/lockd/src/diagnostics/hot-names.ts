@@ -2,6 +2,7 @@ import type { StandbyRow, TopFigure, TopOrder, TopReport, TopRow } from '@lockd/
 import { MODE } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { type LockRequest, partsOf } from '../lock-table/state/lock-request.ts';
+import { isItem } from '../lock-table/state/marks.ts';
 import type { WaitQueue } from '../lock-table/state/name-record.ts';
 import type { PollCounts } from '../peers/health-report.ts';
 import type { Clock } from '../support/clock.ts';
@@ -258,7 +259,8 @@ export class HotNames {
 
   foundBusy(name: string): void {
     const weight = this.#current.busy.next(1);
-    if (weight > 0) this.#current.add(name, 'busy', 1, weight);
+    // The members of a spread race for its free items, and the losers need none.
+    if (weight > 0 && !isItem(this.#table.holdsOf(name, 1)[0])) this.#current.add(name, 'busy', 1, weight);
   }
 
   polled(name: string): void {

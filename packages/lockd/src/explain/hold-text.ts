@@ -2,6 +2,7 @@
 
 import { printable } from '@lockd/client/portable';
 import type { HoldCause, PastHold } from '@lockd/client/protocol';
+import { ownerText } from './owner-text.ts';
 
 const CAUSES: Readonly<Record<HoldCause, string>> = {
   released: 'released',
@@ -25,6 +26,11 @@ export function endingText({ cause, isKeyExpiry, isCrash, isOtherNameStolen }: P
   if (isKeyExpiry === true) return 'expired without a renewal';
   if (isCrash === true) return 'lost: the process crashed';
   return Object.hasOwn(CAUSES, cause) ? CAUSES[cause] : printable(cause);
+}
+
+/** Describes a loss like `At 03:10, worker.js (pid 7) lost the lock: maxHold expired.` */
+export function lossText(hold: PastHold, timeText: (wallMs: number) => string): string {
+  return `At ${timeText(hold.until)}, ${ownerText(hold)} ${endingText(hold).replace('lost:', 'lost the lock:')}.`;
 }
 
 /** Returns a note on the losses that the history lacks at this cluster level, or undefined if it lacks none. */

@@ -19,7 +19,6 @@ import { explainSpread, unownedItemText } from './spread-text.ts';
 const LINKS_MAX = 20;
 const KEYS_SHOWN = 5;
 const HOLDERS_SHOWN = 3;
-const STANDBY = 'without a timeout, which is normal for a schedule or a candidate in an election';
 
 type Waiter = NameInfo['waiters'][number];
 
@@ -284,7 +283,7 @@ function needOf(
   }
   if (holder !== undefined && holder.mode !== 'exclusive' && mode !== holder.mode)
     return `needs ${mode === 'permit' ? 'a permit' : `the lock in ${mode} mode`}, so all holders must release first`;
-  return isStandby === true ? `waits ${STANDBY}` : undefined;
+  return isStandby === true ? 'waits without a timeout' : undefined;
 }
 
 function holderWaitsOf(info: NameInfo): string[] {
@@ -302,7 +301,10 @@ function holderWaitsOf(info: NameInfo): string[] {
     // The remaining waits are usually harmless, and one of several holders seldom blocks the lock alone.
     if (info.holderCount > 1) return [];
     const standby = waitsFor.find(({ name }) => name !== info.name);
-    if (standby !== undefined) return [`${who} also waits for ${printable(standby.name, 'name')} ${STANDBY}.`];
+    if (standby !== undefined)
+      return [
+        `${who} also waits for ${printable(standby.name, 'name')} without a timeout, possibly in an unrelated task.`,
+      ];
     return waitsFor.length > 0
       ? [`${who} also has a request in the queue, which is harmless unless the task that holds the lock made it.`]
       : [];

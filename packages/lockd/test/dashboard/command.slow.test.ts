@@ -105,7 +105,7 @@ describe.skipIf(LACKS_CHROMIUM)('lockd dashboard in Chromium', { timeout: 240_00
     await page.locator('.card', { hasText: 'Latest losses' }).getByRole('link', { name: 'payroll' }).click();
     await page.locator('[data-title=End]').getByText('lost: maxHold expired').waitFor();
     await page.getByRole('link', { name: 'Show the latest' }).click();
-    await page.getByLabel('Why').getByText('lost: maxHold expired').waitFor();
+    await page.getByLabel('Why').getByText('lost the lock: maxHold expired').waitFor();
     await instances[1]?.acquire('payroll');
     await page.getByLabel('Why').getByText('payroll is held').waitFor();
     expect(await page.getByLabel('Why').textContent()).not.toMatch(/\d h\b/);

@@ -3,6 +3,8 @@ import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { failInvoicesOf } from '../support/failed-items.ts';
 import { commandIn, HOSTILE_PREFIX, LACKS_BASH, pastedArguments } from '../support/shell.ts';
+import { range } from '../with-clients/each-fixture.ts';
+import { aborted } from '../with-clients/spread-fixture.ts';
 import { LACKS_CHROMIUM, useBrowser } from './browser.ts';
 import { embeddedSite, type Site, standaloneSite } from './sites.ts';
 
@@ -75,5 +77,63 @@ for (const { title, start, tags } of SITES)
       commands.push(...(await card.locator('code').allInnerTexts()));
       expect(printed.match(/lockd schedules rerun \S+ --tick \S+/g)).toEqual(commands);
       expect(await site.lockd('schedules', 'ticks/')).toContain('For 9 more ticks, see lockd why ticks/sync');
+    });
+
+    test('the losses of a spread hide no other loss, whose link opens with it', async () => {
+      const client = await site.connect({ prefix: 'losses/' });
+      const lock = await client.acquire('export:eu', { maxHold: 250 });
+      await until('the loss', () => lock.signal.aborted);
+      (await site.spread({ prefix: 'losses/', sessionTtl: '5s' }, { count: 250 })).child.kill('SIGKILL');
+      await until('the losses', async () => (await client.list('sync')).length === 0);
+      expect(await site.lockd('history', '--lost')).toContain('losses/export:eu');
+      expect(await site.lockd('why', 'losses/export:eu')).toContain('lost the lock: maxHold expired');
+
+      const { page, screenshot } = await site.open('overview');
+      const link = page.locator('.card', { hasText: 'Latest losses' }).getByRole('link', { name: 'losses/export:eu' });
+      await link.waitFor();
+      await page.getByText(/and at least \d+ earlier losses in its spread/).waitFor();
+      await screenshot('spread-losses');
+      await page.getByRole('searchbox').fill('export');
+      await page.getByText('Latest losses of locks that contain').waitFor();
+      await client.acquire('export:eu');
+      await link.click();
+      await expect
+        .poll(() => page.getByLabel('Why').getByRole('listitem').allInnerTexts())
+        .toEqual([expect.stringContaining('lost the lock: maxHold expired'), expect.stringContaining('is held')]);
+      await screenshot('linked-loss');
+    });
+
+    test('an endless waiter is not called normal, and outranks the items of a new spread', async () => {
+      const [client, rival] = [await site.connect({ prefix: 'rank/' }), await site.connect({ prefix: 'rank/' })];
+      await client.acquire('deploy');
+      for (const _ of range(2)) rival.acquire('deploy', { wait: Number.POSITIVE_INFINITY }).catch(() => {});
+      const spread = client.spread('sync', { items: range(30) }, (_, term) => aborted(term));
+      await until('all items', () => spread.owned.length === 30);
+      // Members that start together do this by chance.
+      await Promise.all(range(30).map((id) => rival.tryLock(`sync/${id}`)));
+
+      const { page } = await site.open('overview');
+      const card = page.locator('.card', { hasText: 'Most contended locks' });
+      await card.getByRole('link', { name: 'rank/deploy' }).waitFor();
+      expect(await card.innerText()).not.toContain('rank/sync/');
+      await card.getByRole('link', { name: 'rank/deploy' }).click();
+      for (const text of [await page.getByLabel('Why').innerText(), await site.lockd('why', 'rank/deploy')])
+        expect(text).toContain('That request waits without a timeout. ');
+      await spread.stop();
+    });
+
+    test('long badges fit on a phone, and a session names each of its locks once', async () => {
+      const client = await site.connect({ prefix: 'shop:', metadata: { app: 'shop' } });
+      const permits = client.semaphore('printers', { limit: 3 });
+      await Promise.all([permits.acquire(), permits.acquire()]);
+      const rates = { tokens: { rate: 1000, per: '1h' } } as const;
+      await client.limiter('openai:org-acme-production', { rates }).run({ cost: { tokens: 5 } }, () => {});
+      const { page, overflow, screenshot } = await site.open('locks/shop:', PHONE);
+      await page.getByText('recent starts for tokens of the limiter shop:openai:org-acme-production').waitFor();
+      expect(await overflow()).toBe(0);
+      await screenshot('badges');
+      await page.getByRole('link', { name: 'Sessions' }).click();
+      const locks = page.getByRole('row', { name: 'app=shop' }).getByRole('link', { name: 'shop:printers' });
+      await expect.poll(() => locks.count()).toBe(1);
     });
   });

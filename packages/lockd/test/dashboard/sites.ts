@@ -3,17 +3,26 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
-import { LockdProcess, neighbouringPorts, runCli, until } from '@lockd/testkit';
+import { LockdProcess, neighbouringPorts, runCli, Subprocess, until } from '@lockd/testkit';
+import { onTestFinished } from 'vitest';
 import { realClock } from '../../src/support/clock.ts';
-import { builtPackage } from '../support/embedded.ts';
+import { builtPackage, entryPoint, PACKAGE } from '../support/embedded.ts';
 import { TestNodes } from '../support/nodes.ts';
 import type { Tab, useBrowser } from './browser.ts';
 
 type ClientOptions = Pick<ConnectOptions, 'prefix' | 'metadata' | 'sessionTtl'>;
 
+interface List {
+  /** The IDs are `t0`, `t1` and so on. */
+  readonly count: number;
+  readonly failing?: readonly string[];
+}
+
 export interface Site {
   /** The client is closed by `stop`. */
   connect(options?: ClientOptions): Promise<LockClient>;
+  /** Starts a process that spreads `sync`, and resolves when it runs all items that do not fail. */
+  spread(options: ClientOptions, list: List): Promise<Subprocess>;
   /** Resolves to all that the command prints. */
   lockd(...args: string[]): Promise<string>;
   open(view: string, width?: number): Promise<Tab>;
@@ -29,6 +38,14 @@ async function printed(args: readonly string[], environment: NodeJS.ProcessEnv):
   return stdout + stderr;
 }
 
+async function startMember(entry: string, options: object, list: List): Promise<Subprocess> {
+  const program = join(import.meta.dirname, 'spread-member.mjs');
+  const member = new Subprocess(process.execPath, [program, entry, JSON.stringify({ options, ...list })]);
+  onTestFinished(() => void member.child.kill('SIGKILL'));
+  await member.event('running');
+  return member;
+}
+
 /** Three nodes. The dashboard and the CLI use a follower. */
 export async function standaloneSite(browser: Browser): Promise<Site> {
   const cluster = await TestNodes.start(3, {}, { clock: realClock });
@@ -40,6 +57,7 @@ export async function standaloneSite(browser: Browser): Promise<Site> {
       clients.push(client);
       return client;
     },
+    spread: (options, list) => startMember(entryPoint('client'), { endpoints: [node.clientUrl], ...options }, list),
     lockd: (...args) => printed(args, { LOCKD_ENDPOINTS: node.clientUrl }),
     open: (view, width = 1200) => browser.open(node, { view, width }),
     async stop() {
@@ -60,9 +78,9 @@ export async function embeddedSite(browser: Browser): Promise<Site> {
   const [peers, secret] = [ports.map((port) => `127.0.0.1:${port}`).join(), 's'.repeat(32)];
   const environment = { LOCKD_PEERS: peers, LOCKD_SECRET: secret };
   const clients: Awaited<ReturnType<typeof embed>>[] = [];
+  const instanceAt = (port: number) => ({ peers, secret, port, dataDir: join(directory, String(port)) });
   const connectNext: Site['connect'] = async (options) => {
-    const port = first + (clients.length % ports.length);
-    const client = await embed({ peers, secret, port, dataDir: join(directory, String(port)), ...CLIENT, ...options });
+    const client = await embed({ ...instanceAt(first + (clients.length % ports.length)), ...CLIENT, ...options });
     clients.push(client);
     return client;
   };
@@ -74,6 +92,7 @@ export async function embeddedSite(browser: Browser): Promise<Site> {
   const { url, key } = await command.event<{ url: string; key: string }>('ready');
   return {
     connect: connectNext,
+    spread: (options, list) => startMember(PACKAGE, { ...instanceAt(first), ...options }, list),
     lockd: (...args) => printed(args, environment),
     async open(view, width = 1200) {
       const tab = await browser.open({ clientUrl: url }, { view, width });

@@ -300,3 +300,35 @@ test('stored, compacted history files of format 3 can be queried, and report a g
   expect(await history('search/1')).toMatchObject({ holds: [], gaps: [{ since: 7000 }, { until: 5901 }] });
   expect(await history('search/6')).toMatchObject({ holds: [{ token: 6 }] });
 });
+
+describe('the losses of a spread', () => {
+  const ITEM = { metadata: ['lockd.item', '1'] };
+  const search = { prefixes: [''], isLostOnly: true };
+
+  /** A session holds the given locks, and expires. */
+  function lose({ open, apply }: ReturnType<typeof node>, names: readonly string[], given = {}): void {
+    const { session, acquire } = open();
+    for (const name of names) acquire(name, given);
+    apply([OP.endSession, session, 1, session]);
+  }
+  const itemsOf = (spread: string, count: number) => Array.from({ length: count }, (_, id) => `${spread}/${id}`);
+
+  test('push neither an earlier nor a later loss out of the history or its search, and fill the other rows', async () => {
+    const scene = node();
+    lose(scene, ['earlier']);
+    lose(scene, itemsOf('small', 1), ITEM);
+    await scene.pass(10);
+    // More than the burst of the rate limit.
+    for (let count = 0; count < 25; count++) lose(scene, itemsOf('sync', 100), ITEM);
+    await scene.pass(10);
+    lose(scene, ['later']);
+    const { holds = [], isMore } = (await scene.history('', 20, { search })) ?? {};
+    expect(holds.map(({ name }) => name?.replace(/\d+$/, ''))).toEqual([
+      'later',
+      ...Array.from({ length: 17 }, () => 'sync/'),
+      'small/',
+      'earlier',
+    ]);
+    expect(isMore).toBe(true);
+  });
+});

@@ -12,8 +12,8 @@ export const PREFIX = 'app/';
 const timeOf = (date: Date | number): string => new Date(date).toISOString().slice(8, 16);
 
 /** Starts a simulated cluster with two clients, at 02:59:58 on 1 March. */
-export async function setUp(level?: number) {
-  const { cluster, internet, nodes, hostOf } = await TestCluster.open(level);
+export async function setUp(level?: number, tap?: Parameters<typeof TestCluster.open>[1]) {
+  const { cluster, internet, nodes, hostOf } = await TestCluster.open(level, tap);
   onTestFinished(() => cluster.close());
   await cluster.setDate('2027-03-01T02:59:58Z');
   const connect: TestCluster['connect'] = (options) =>

@@ -92,8 +92,8 @@ class Fleet {
   }
 }
 
-export async function open(count = 12) {
-  const scene = await setUp();
+export async function open(count = 12, tap?: Parameters<typeof setUp>[1]) {
+  const scene = await setUp(undefined, tap);
   return { ...scene, fleet: new Fleet(scene.cluster, scene.connect, count) };
 }
 

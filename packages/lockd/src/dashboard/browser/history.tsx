@@ -15,7 +15,7 @@ import { preciseDurationText } from '../../support/duration-text.ts';
 import { clusterNowMs } from './cluster-time.ts';
 import { connection } from './connection.ts';
 import { Badge, Card, type Column, clockText, countText, Missing, Table, type Tone, Who } from './parts.tsx';
-import { usePoll } from './polling.ts';
+import { type Polled, usePoll } from './polling.ts';
 import { linkTo, type Route, setOptions } from './route.ts';
 
 const HOLDS_SHOWN = 50;
@@ -55,7 +55,7 @@ function endOf(hold: Hold): string {
   return hold.cause === undefined ? 'still held' : endingText(hold as PastHold);
 }
 
-function isLoss({ cause, isKeyExpiry }: Hold): boolean {
+export function isLoss({ cause, isKeyExpiry }: Hold): boolean {
   return cause !== undefined && isLossCause(cause) && isKeyExpiry !== true;
 }
 
@@ -64,11 +64,7 @@ function toneOf(hold: Hold): Tone {
 }
 
 export function EndBadge({ hold }: { readonly hold: Hold }): JSX.Element {
-  return (
-    <span class="ending">
-      <Badge tone={toneOf(hold)}>{endOf(hold)}</Badge>
-    </span>
-  );
+  return <Badge tone={toneOf(hold)}>{endOf(hold)}</Badge>;
 }
 
 function notesOf({ waiters = 0, takenBy, forcedBy, mode, permits }: Hold): string[] {
@@ -94,14 +90,27 @@ function keyOf({ session, handle, token, mode }: Hold): string {
   return `${session}/${handle}/${token}/${mode}`;
 }
 
-/** The losses at the time `until` are read apart, because the holds that overlap one can fill the page. */
-async function loadHistory(
-  name: string,
-  until: number | null,
-): Promise<LockHistory & { readonly losses: readonly Hold[] }> {
+interface LoadedHistory extends LockHistory {
+  /** The losses at the selected time, the nearest first. The holds that overlap one could fill the page. */
+  readonly losses: readonly PastHold[];
+  /** The loss that a link has selected. */
+  readonly linkedLoss: PastHold | undefined;
+  /** The last recorded hold, whatever time is selected. Undefined while the lock is held. */
+  readonly latest: PastHold | undefined;
+}
+
+export function useHistory(route: Route): Polled<LoadedHistory> {
+  const until = untilOf(route);
+  return usePoll(String(until), () => loadHistory(route.text, until), { intervalMs: HISTORY_POLL_MS });
+}
+
+async function loadHistory(name: string, until: number | null): Promise<LoadedHistory> {
   const wireName = canonicalName(name);
-  const [history, lost] = await Promise.all([
-    connection.request<LockHistory>((id) => ['history', id, wireName, null, until, HOLDS_SHOWN]),
+  const read = (end: number | null, limit: number): Promise<LockHistory> =>
+    connection.request<LockHistory>((id) => ['history', id, wireName, null, end, limit]);
+  const [history, present = history, lost] = await Promise.all([
+    read(until, HOLDS_SHOWN),
+    until === null ? undefined : read(null, 1),
     until === null
       ? undefined
       : connection.request<LockHistory>((id) => [
@@ -116,7 +125,9 @@ async function loadHistory(
         ]),
   ]);
   const distanceOf = (hold: PastHold): number => Math.abs(hold.until - (until ?? 0));
-  return { ...history, losses: (lost?.holds ?? []).toSorted((a, b) => distanceOf(a) - distanceOf(b)) };
+  const losses = (lost?.holds ?? []).toSorted((a, b) => distanceOf(a) - distanceOf(b));
+  const linkedLoss = losses.find((hold) => distanceOf(hold) <= SKEW_MS);
+  return { ...history, losses, linkedLoss, latest: present.current.length === 0 ? present.holds[0] : undefined };
 }
 
 function TimePicker({ route }: { readonly route: Route }): JSX.Element {
@@ -149,19 +160,13 @@ function TimePicker({ route }: { readonly route: Route }): JSX.Element {
 
 interface HistoryProps {
   readonly route: Route;
-  /** Receives the latest recorded hold if it was lost, and otherwise undefined. */
-  readonly onLatestLoss: (hold: PastHold | undefined) => void;
+  readonly polled: Polled<LoadedHistory>;
 }
 
 /** Shows the past and current holders of a lock, as a timeline and as a table. */
-export function History({ route, onLatestLoss }: HistoryProps): JSX.Element {
+export function History({ route, polled }: HistoryProps): JSX.Element {
   const until = untilOf(route);
-  const polled = usePoll(String(until), () => loadHistory(route.text, until), { intervalMs: HISTORY_POLL_MS });
   const { data, atMs = 0, error } = polled;
-  useEffect(() => {
-    const latest = data?.current.length === 0 ? data.holds[0] : undefined;
-    if (until === null) onLatestLoss(latest && isLoss(latest) ? latest : undefined);
-  }, [data]);
   const picker = <TimePicker route={route} />;
   if (data === undefined) {
     return (

@@ -1,25 +1,17 @@
 import { printable } from '@lockd/client/portable';
-import {
-  canonicalName,
-  type HolderInfo,
-  LIMITS,
-  type NameInfo,
-  type PastHold,
-  type ScheduleInfo,
-} from '@lockd/client/protocol';
+import { canonicalName, type HolderInfo, LIMITS, type NameInfo, type ScheduleInfo } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { endingText } from '../../explain/hold-text.ts';
+import { lossText } from '../../explain/hold-text.ts';
 import type { LockReader } from '../../explain/limiter-state.ts';
 import { roleOf } from '../../explain/lock-role.ts';
 import { type Chain, chainFrom, explainChain } from '../../explain/lock-text.ts';
-import { ownerText } from '../../explain/owner-text.ts';
 import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
 import { explainSchedule } from '../../explain/schedule-text.ts';
 import { readUnfinished, timesIn, type UnfinishedState } from '../../explain/unfinished-state.ts';
 import { clusterNowMs } from './cluster-time.ts';
 import { connection } from './connection.ts';
-import { EndBadge, History } from './history.tsx';
+import { EndBadge, History, isLoss, useHistory } from './history.tsx';
 import { KindBadge } from './locks-view.tsx';
 import { pageOf } from './pager.tsx';
 import {
@@ -132,14 +124,14 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
   useEffect(() => onLoaded(isSchedule), [isSchedule]);
   // The lock of a schedule is free between its runs, whether they succeed or fail.
   const showsLock = info !== undefined && !(isSchedule && stateOf(info) === 'free');
-  const [latestLoss, setLatestLoss] = useState<PastHold>();
-  const loss = showsLock && stateOf(info) !== 'held' ? latestLoss : undefined;
+  const history = useHistory(route);
+  const { linkedLoss, latest } = history.data ?? {};
+  const isLost = showsLock && stateOf(info) !== 'held' && latest !== undefined && isLoss(latest);
+  const loss = linkedLoss ?? (isLost ? latest : undefined);
   const sentences = [
+    ...(loss ? [lossText(loss, clockText)] : []),
     ...runs,
     ...(showsLock ? explainChain({ names: chain, isDeadlock, limiter, spread, itemOf }, nowMs) : []),
-    ...(loss
-      ? [`Its latest recorded hold, by ${ownerText(loss)}, ended at ${clockText(loss.until)} (${endingText(loss)}).`]
-      : []),
   ];
   return (
     <>
@@ -152,7 +144,7 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
             {showsLock && (limiter ?? spread) === undefined && (
               <Badge tone={STATE_TONES[stateOf(info)]}>{stateOf(info)}</Badge>
             )}
-            {loss && <EndBadge hold={loss} />}
+            {isLost && <EndBadge hold={latest} />}
             {info && <KindBadge info={info} part={limiter?.part} />}
             {schedule && <ScheduleBadge schedule={schedule} />}
             {isDeadlock && <Badge tone="bad">deadlock</Badge>}
@@ -206,7 +198,7 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
           columns={WAITERS}
         />
       )}
-      <History route={route} onLatestLoss={setLatestLoss} />
+      <History route={route} polled={history} />
     </>
   );
 }

@@ -1,4 +1,5 @@
 import { LIMITS, type LockHistory, type PastHold } from '@lockd/client/protocol';
+import { latestLosses } from '../../explain/loss-quota.ts';
 import { clusterNowMs } from './cluster-time.ts';
 import { connection } from './connection.ts';
 
@@ -45,7 +46,10 @@ export class LossReader {
       true,
     ]);
     const holds = [...new Map([...this.#holds, ...found.holds].map((hold) => [lossKeyOf(hold), hold])).values()];
-    this.#holds = holds.sort((a, b) => b.until - a.until).slice(0, LIMIT);
+    this.#holds = latestLosses(
+      holds.sort((a, b) => b.until - a.until),
+      LIMIT,
+    );
     this.#isMore ||= found.isMore || holds.length > LIMIT;
     return found;
   }

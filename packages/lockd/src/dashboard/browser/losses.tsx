@@ -18,7 +18,7 @@ const LOSSES_SHOWN = 10;
 
 interface LossRow extends PastHold {
   /** The earlier losses that this row stands for, and the search that finds them. */
-  readonly earlier?: { readonly count: number; readonly text: string };
+  readonly earlier?: { readonly count: number; readonly text: string; readonly isCut: boolean };
 }
 
 const COLUMNS: readonly Column<LossRow>[] = [
@@ -32,7 +32,8 @@ const COLUMNS: readonly Column<LossRow>[] = [
         {earlier !== undefined && earlier.count > 0 && (
           <small class="when">
             <a href={linkTo('locks', earlier.text)}>
-              and {counted(earlier.count, 'earlier loss', 'earlier losses')}
+              and {earlier.isCut && 'at least '}
+              {counted(earlier.count, 'earlier loss', 'earlier losses')}
               {earlier.text !== name && ' in its spread'}
             </a>
           </small>
@@ -62,13 +63,16 @@ function useLosses(key = ''): Polled<Losses> {
 }
 
 /** Keeps the latest loss of each lock or spread, so that one of them cannot hide the others. */
-function latestOfEach(holds: readonly PastHold[]): LossRow[] {
+function latestOfEach({ holds, isMore }: Losses): LossRow[] {
   const rows = new Map<string, LossRow>();
   for (const hold of holds) {
     const role = roleOfOwner(hold.name ?? '', hold);
     const text = role?.type === 'item' ? itemNameOf(role.spread, '') : (hold.name ?? '');
     const latest = rows.get(text);
-    rows.set(text, { ...(latest ?? hold), earlier: { count: (latest?.earlier?.count ?? -1) + 1, text } });
+    rows.set(text, {
+      ...(latest ?? hold),
+      earlier: { count: (latest?.earlier?.count ?? -1) + 1, text, isCut: isMore },
+    });
   }
   return [...rows.values()];
 }
@@ -76,7 +80,7 @@ function latestOfEach(holds: readonly PastHold[]): LossRow[] {
 /** Lists the latest lost locks, however old. A change of the node's count of losses causes a read. */
 export function LatestLosses({ status }: { readonly status: NodeStatus }): JSX.Element {
   const polled = useLosses(String(lossesIn(status)));
-  const rows = polled.data && latestOfEach(polled.data.holds);
+  const rows = polled.data && latestOfEach(polled.data);
   return (
     <LossCard
       title="Latest losses"
@@ -127,7 +131,7 @@ function LossCard({ title, aside, polled, rows, empty, note }: LossCardProps): J
     note,
     data && data.missingNodes.length > 0 && printable(`Records of ${data.missingNodes.join(', ')} may be missing.`),
     data && error && `Not updated since ${clockText(atMs)}: ${error.message}.`,
-    data?.isMore === true && `This page has read only the latest ${data.holds.length} losses of all locks.`,
+    data?.isMore === true && `This page has read only ${data.holds.length} of the latest losses of all locks.`,
   ].filter(Boolean);
   return (
     <Card

@@ -1,19 +1,17 @@
 import type { LockClient, NameInfo } from '@lockd/client';
 import { AS_IN_BROWSER } from '@lockd/client/for-embed';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import * as connection from '../../../src/cli/client/connection.ts';
-import * as query from '../../../src/cli/client/query.ts';
 import { why } from '../../../src/cli/commands/why.ts';
-import { CommandFailure, EXIT } from '../../../src/cli/common/exit-codes.ts';
-import { Settings } from '../../../src/cli/common/settings.ts';
 import { chainFrom, explain } from '../../../src/explain/lock-text.ts';
 import { redacted } from '../../../src/security/credential.ts';
-import { type TestConnectOptions, testCluster } from '../../../src/testing/test-cluster.ts';
+import { TestCluster, type TestConnectOptions } from '../../../src/testing/test-cluster.ts';
+import { simulatedCli } from '../../support/simulated-cli.ts';
 
 const forever = (): Promise<never> => new Promise(() => {});
 
 async function setUp(options: TestConnectOptions = {}) {
-  const cluster = await testCluster();
+  const cli = simulatedCli();
+  const { cluster } = await TestCluster.open(undefined, cli.tap);
   onTestFinished(async () => {
     vi.restoreAllMocks();
     await cluster.close();
@@ -22,10 +20,7 @@ async function setUp(options: TestConnectOptions = {}) {
   const connect = (app: string): Promise<LockClient> =>
     cluster.connect({ ...options, metadata: { app }, onReleaseError: () => {} });
   const [one, two, operator] = [await connect('one'), await connect('two'), await connect('operator')];
-  vi.spyOn(connection, 'withClient').mockImplementation((_settings, use) => use(operator));
-  vi.spyOn(query, 'queryFor').mockRejectedValue(
-    new CommandFailure('the simulated cluster has no port', EXIT.unavailable),
-  );
+  const run = cli.attach(cluster, operator);
   return {
     cluster,
     one,
@@ -39,13 +34,7 @@ async function setUp(options: TestConnectOptions = {}) {
       }
     },
     /** Returns the output of `lockd why`. */
-    whyOf: async (name: string, output = 'text'): Promise<string> => {
-      const printed: string[] = [];
-      const write = vi.spyOn(process.stdout, 'write').mockImplementation((text) => printed.push(String(text)) > 0);
-      await cluster.advanceUntil(why(name, new Settings({ output }, {})));
-      write.mockRestore();
-      return printed.join('');
-    },
+    whyOf: (name: string, output?: string): Promise<string> => run(why, name, output),
     timeoutOf: (call: Promise<unknown>): Promise<string> =>
       cluster.advanceUntil(call.then(String, (error: Error) => error.message)),
   };

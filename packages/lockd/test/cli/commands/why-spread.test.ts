@@ -1,22 +1,14 @@
-import { expect, onTestFinished, test, vi } from 'vitest';
-import * as connection from '../../../src/cli/client/connection.ts';
+import { expect, test } from 'vitest';
 import { inspect, list } from '../../../src/cli/commands/inspect.ts';
 import { why } from '../../../src/cli/commands/why.ts';
-import { Settings } from '../../../src/cli/common/settings.ts';
+import { simulatedCli } from '../../support/simulated-cli.ts';
 import { aborted, open } from '../../with-clients/spread-fixture.ts';
 
 async function setUp(count?: number) {
-  const scene = await open(count);
-  const operator = await scene.cluster.connect();
-  vi.spyOn(connection, 'withClient').mockImplementation((_settings, use) => use(operator));
-  onTestFinished(() => void vi.restoreAllMocks());
-  const linesOf = async (command: typeof why, name: string, output = 'text'): Promise<string[]> => {
-    const printed: string[] = [];
-    const write = vi.spyOn(process.stdout, 'write').mockImplementation((text) => printed.push(String(text)) > 0);
-    await scene.cluster.advanceUntil(command(name, new Settings({ output }, {}))).finally(() => write.mockRestore());
-    return printed.join('').trim().split('\n');
-  };
-  return { ...scene, linesOf };
+  const cli = simulatedCli();
+  const scene = await open(count, cli.tap);
+  const run = cli.attach(scene.cluster, await scene.cluster.connect());
+  return { ...scene, linesOf: async (...args: Parameters<typeof run>) => (await run(...args)).trim().split('\n') };
 }
 
 const as = (app: string) => ({ client: { metadata: { app } } });

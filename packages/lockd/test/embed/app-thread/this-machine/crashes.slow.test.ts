@@ -69,16 +69,16 @@ test('a node:cluster worker loses its lock when it crashes, although its primary
 test('history and why tell a crash from a timeout', async () => {
   const { start, cli } = await machine();
   const host = await start();
-  for (const [signal, sessionTtl, why, history] of [
-    ['SIGKILL', '10m', 'its process crashed', 'the process crashed'],
-    ['SIGSTOP', '4s', 'its session timed out', 'the session expired'],
+  for (const [signal, sessionTtl, cause] of [
+    ['SIGKILL', '10m', 'the process crashed'],
+    ['SIGSTOP', '4s', 'the session expired'],
   ] as const) {
     const holder = await start({ sessionTtl });
     await holder.call('acquire', signal);
     holder.child.kill(signal);
     await host.call('cycle', signal);
-    expect(await cli('why', signal)).toContain(why);
-    expect(await cli('history', signal)).toContain(history);
+    expect(await cli('why', signal)).toContain(`lost the lock: ${cause}`);
+    expect(await cli('history', signal)).toContain(cause);
   }
 });
 
