@@ -24,7 +24,7 @@ describe.skipIf(LACKS_BASH)('the commands that the CLI prints, pasted into Bash'
 
   test('reach the schedule, and finish its failed tick', async () => {
     vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    const { repair } = await failInvoices({ endpoints, prefix: HOSTILE_PREFIX });
+    const { client, repair } = await failInvoices({ endpoints, prefix: HOSTILE_PREFIX });
     const name = `${HOSTILE_PREFIX}billing/invoices`;
     const listing = await lockd('schedules');
     const why = await paste(listing, 'lockd why');
@@ -44,6 +44,8 @@ describe.skipIf(LACKS_BASH)('the commands that the CLI prints, pasted into Bash'
     expect(await paste(why, 'lockd schedules rerun', 'runs the rest')).toContain('is requested');
     await expect.poll(() => lockd('schedules')).not.toContain('Unfinished');
     expect(await lockd(...pastedArguments(rerun))).toContain('only `force` repeats');
+    const error = await client.rerunSchedule('billing/invoices').catch(String);
+    expect(await paste(error as string, 'lockd why', 'lists')).toContain('is a schedule');
   });
 
   test.each([HOSTILE_PREFIX, 'tab\t/', 'plain/'])('reach a lock and a job with the prefix %j', async (prefix) => {

@@ -2,6 +2,7 @@ import { LockdError, type LockLost, ofLock } from '../../errors/errors.ts';
 import { publishSkipped, type SkippedMessage } from '../../locks/diagnostics-channels.ts';
 import type { PausedNote } from '../../schedule-format/schedule-notes.ts';
 import { unfinishedTick } from '../../schedule-format/schedule-records.ts';
+import { lockdCommand } from '../../support/shell-word.ts';
 import { dateOf } from '../../time/clock.ts';
 import {
   crashesOf,
@@ -161,7 +162,8 @@ export class TickAccount {
       const error = new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: false, outcome: 'not-applied' });
       return { error: ofLock(name, error), tick, what: 'was missed' };
     }
-    const message = `${decision.crashCount} runs of this tick crashed or lost their lock, so it is not started again: check the logs of the hosts that \`lockd why\` names`;
+    const why = lockdCommand('why', `${this.#schedule.core.prefix}${name}`);
+    const message = `${decision.crashCount} runs of this tick crashed or lost their lock, so it is not started again: check the logs of the hosts that ${why} names`;
     const error = new LockdError('LOCKD_LOST', message, { retryable: false, outcome: 'unknown' });
     return { error: ofLock(name, error), tick, what: 'has failed' };
   }
