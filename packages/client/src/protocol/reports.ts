@@ -48,6 +48,33 @@ export interface SessionList {
 /** The result of a `list` request that has a `search`. */
 export interface LockSearchResult {
   readonly locks: readonly NameInfo[];
+  /** The `session` of the search. A node of an earlier release ignores that field, and omits this one. */
+  readonly session?: number;
+}
+
+/** The items of a spread, by the session that holds their locks or waits for them. */
+export interface SpreadShares {
+  readonly shares: readonly { readonly session: number; readonly owned: number; readonly awaited: number }[];
+}
+
+/** A spread with items on which nobody works. */
+export interface StalledSpread {
+  readonly name: string;
+  /** The length of its list. */
+  readonly listed: number;
+  /** The numbers of items without a holder, and of those whose holder is disconnected. */
+  readonly unowned: number;
+  readonly disconnected: number;
+  /** When its last instance left. Absent if it has one. A node remembers that for a day, or until it restarts. */
+  readonly leftAt?: number;
+}
+
+/** Work that stands still. Each list has the first few of its `count`, by name. */
+export interface Stalls {
+  readonly spreads: readonly StalledSpread[];
+  readonly spreadCount: number;
+  readonly pausedLimiters: readonly string[];
+  readonly pausedLimiterCount: number;
 }
 
 export const TOP_ORDERS = ['wait', 'grants'] as const;
@@ -189,12 +216,14 @@ export interface LockHistory {
    */
   readonly currentCount?: number | null;
   /**
-   * The past holders that held the lock for over a second, kept a waiter waiting for over a second, or lost the lock.
-   * Sorted by end time, latest first.
+   * The past holders that held the lock for over a second, kept a waiter waiting for over a second, or lost the lock,
+   * and all those of a spread's item. Sorted by end time, latest first.
    */
   readonly holds: readonly PastHold[];
   /** For a search for lost locks: how many holds with `isKeyExpiry` it has omitted, at least. */
   readonly keyExpiryCount?: number;
+  /** For a search with `unownedAfter`: the number of such items on all pages. A node of an earlier release omits it. */
+  readonly unownedCount?: number;
   /** Whether earlier holders were omitted because of the request's limit. */
   readonly isMore: boolean;
   /**

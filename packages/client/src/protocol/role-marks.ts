@@ -35,6 +35,12 @@ export function summaryOfMark(mark: string | undefined): ListSummary | undefined
   return count === undefined ? undefined : { count: Number(count), digest };
 }
 
+/** Returns the length of the list that a member has announced last. `marks` are those of the holders, in their order. */
+export function listedCountOf(marks: readonly (string | undefined)[]): number | undefined {
+  const lists = marks.flatMap((mark) => summaryOfMark(mark) ?? []);
+  return (lists.findLast(({ digest }) => digest !== undefined) ?? lists.at(-1))?.count;
+}
+
 export function itemNameOf(spread: string, id: string): string {
   return `${spread}/${id}`;
 }

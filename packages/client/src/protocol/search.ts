@@ -14,7 +14,17 @@ export interface LockSearch {
   readonly contains: string;
   /** The sort order. Paging with `after` works only with the order `name`. */
   readonly order: LockOrder;
+  /** Selects the locks that this session holds. */
+  readonly session?: number | null;
 }
+
+/**
+ * Makes `list` return a summary instead of locks.
+ * - `shares`: the `SpreadShares` of the spread whose name is the `prefix`.
+ * - `stalls`: the `Stalls` among the names with the `prefix`.
+ */
+export const LOCK_SUMMARIES = ['shares', 'stalls'] as const;
+export type LockSummary = (typeof LOCK_SUMMARIES)[number];
 
 /** In order of precedence, which is also the order of a listing. */
 export const SCHEDULE_STATES = ['stuck', 'overdue', 'failed', 'ok'] as const;

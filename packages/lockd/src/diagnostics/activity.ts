@@ -10,6 +10,7 @@ import type { Logger } from '../support/log.ts';
 import { History } from './history.ts';
 import type { HistoryStore } from './history-lines.ts';
 import { HotNames } from './hot-names.ts';
+import { LeftSpreads } from './left-spreads.ts';
 import { PollDetector } from './redis-traffic.ts';
 
 /** A node counts as caught up with the leader if a linearizable read takes no longer than this. */
@@ -36,6 +37,7 @@ export class Activity implements LockObserver {
   readonly times: EntryTimes = new EntryTimes();
   readonly hotNames: HotNames;
   readonly history: History;
+  readonly leftSpreads: LeftSpreads;
   readonly polls: PollDetector = new PollDetector();
   readonly #clock: Clock;
   readonly #table: LockTable;
@@ -50,6 +52,7 @@ export class Activity implements LockObserver {
     this.#electionTimeoutMs = electionTimeoutMs;
     this.hotNames = new HotNames(clock, this.times, table, peerPolls);
     this.history = new History({ clock, log, table, store, times: this.times });
+    this.leftSpreads = new LeftSpreads(clock);
   }
 
   /** Call this before a batch of log entries is applied. */
@@ -124,8 +127,9 @@ export class Activity implements LockObserver {
   }
 
   holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean, force?: Force): void {
-    if (this.times.isLive) this.history.holdEnded(request, reason, isUnclean, force);
-    else this.history.interrupt();
+    if (!this.times.isLive) return this.history.interrupt();
+    this.history.holdEnded(request, reason, isUnclean, force);
+    this.leftSpreads.holdEnded(request);
   }
 
   waitEnded(request: LockRequest): void {

@@ -17,6 +17,7 @@ import {
 import { LossQuota } from '../explain/loss-quota.ts';
 import { covers } from '../security/credential.ts';
 import { commonPrefix, type Exceptions, NameCover } from './name-cover.ts';
+import { UnownedItems } from './unowned-items.ts';
 
 /** Where a node keeps the lines of its history. Old lines are dropped to make room. */
 export interface HistoryStore {
@@ -68,8 +69,13 @@ interface Line {
 export interface HistoryQuery extends Period {
   readonly name: string;
   readonly limit: number;
-  /** If `prefixes` is set, `name` is ignored. The prefixes are sorted, and none begins with another. */
-  readonly search?: { readonly prefixes?: readonly string[] | undefined; readonly isLostOnly: boolean };
+  /** `prefixes` replace `name`. The prefixes are sorted, and none begins with another. */
+  readonly search?: {
+    readonly prefixes?: readonly string[] | undefined;
+    readonly isLostOnly: boolean;
+    /** As in `search-history`. `name` is then `SPREAD/`. */
+    readonly unownedAfter?: string;
+  };
 }
 
 export const MAX_SEARCH_PREFIXES = 1000;
@@ -81,6 +87,7 @@ export interface Records {
   readonly covered: readonly Period[];
   /** The key expiries that a search for losses has passed over. */
   readonly keyExpiryCount?: number;
+  readonly unownedCount?: number;
 }
 
 const NAME_START = '{"name":';
@@ -88,7 +95,7 @@ const NAME_START = '{"name":';
 const HOLD_START = Buffer.from('","hold":{');
 const HOLD_HEAD = /^"since":(\d+),("isApproximate":true,)?"until":(\d+),"cause":"([a-z-]+)"(,"isKeyExpiry")?/;
 const HOLD_HEAD_BYTES = 128;
-/** It cannot occur inside a text either. */
+/** The mark of an item. It cannot occur inside a text, where quotes are escaped. */
 const ITEM_MARK = new RegExp(`[{,]${RegExp.escape(JSON.stringify(ROLE_METADATA.item))}:"(\\d+)"`);
 const NEWLINE = 10;
 /** Maximum number of covered periods to keep. The time before them is reported as one gap. */
@@ -117,8 +124,15 @@ export function beganBy(
  * Searches a node's history. Reads each chunk at most once, and parses only the records that it returns. `open` is the
  * current span, which has not been written yet.
  */
-export async function search(store: HistoryStore, query: HistoryQuery, open: Span | undefined): Promise<Records> {
-  const found = new LossQuota<PastHold>(query.limit + 1);
+export async function search(
+  store: HistoryStore,
+  query: HistoryQuery,
+  open: Span | undefined,
+  isHeld: (name: string) => boolean,
+): Promise<Records> {
+  const [after, limit] = [query.search?.unownedAfter, query.limit + 1];
+  const unowned = after === undefined ? undefined : new UnownedItems({ prefix: query.name, after, limit, isHeld });
+  const found = unowned ?? new LossQuota(limit);
   // Sorted with the latest span first.
   let spans: Span[] = open === undefined ? [] : [open];
   let removedUntil = -1;
@@ -143,7 +157,8 @@ export async function search(store: HistoryStore, query: HistoryQuery, open: Spa
     )
     .map(({ since, until }) => ({ since: Math.max(since, removedUntil + 1), until }));
   return {
-    holds: found.losses,
+    holds: found.holds,
+    ...(unowned && { unownedCount: unowned.count }),
     covered: union(complete).slice(-MAX_PERIODS),
     ...(keyExpiryCount > 0 && { keyExpiryCount }),
   };
@@ -163,8 +178,14 @@ function concerns({ except = [], exceptPrefixes = [] }: Exceptions, query: Histo
 }
 
 /** Offers the records in `bytes` that match the query, latest first. */
-function offerHolds(bytes: Buffer, query: HistoryQuery, found: LossQuota<PastHold>, onOmittedExpiry: () => void): void {
-  const { prefixes, isLostOnly = false } = query.search ?? {};
+function offerHolds(
+  bytes: Buffer,
+  query: HistoryQuery,
+  found: LossQuota | UnownedItems,
+  onOmittedExpiry: () => void,
+): void {
+  const { prefixes, isLostOnly = false, unownedAfter } = query.search ?? {};
+  const readsMarks = prefixes !== undefined && (isLostOnly || unownedAfter !== undefined);
   if (prefixes?.length === 0) return;
   const start =
     prefixes === undefined
@@ -182,17 +203,18 @@ function offerHolds(bytes: Buffer, query: HistoryQuery, found: LossQuota<PastHol
     if (isLostOnly && !isLossCause(cause)) continue;
     const began = { since: Number(since), ...(approximate !== undefined && { isApproximate: true as const }) };
     if (!beganBy(began, query.until, Number(until))) continue;
-    const name = prefixes && (parse(`${bytes.toString('utf8', from, nameEnd)}}`).name ?? '');
-    if (prefixes !== undefined && !covers(prefixes, name ?? '')) continue;
+    const name = prefixes === undefined ? query.name : (parse(`${bytes.toString('utf8', from, nameEnd)}}`).name ?? '');
+    if (prefixes !== undefined && !covers(prefixes, name)) continue;
     if (isLostOnly && keyExpiry !== undefined) {
       onOmittedExpiry();
       continue;
     }
-    const mark = isLostOnly && name !== undefined ? ITEM_MARK.exec(bytes.toString('latin1', headAt, to)) : null;
-    found.offer(itemOfMark(name ?? '', mark?.[1])?.spread, () => {
-      const { hold } = parse(bytes.toString('utf8', from, to));
-      return hold === undefined || name === undefined ? hold : { name, ...hold };
-    });
+    const line = bytes.toString('utf8', from, to);
+    const read = (): PastHold | undefined => {
+      const { hold } = parse(line);
+      return hold === undefined || prefixes === undefined ? hold : { name, ...hold };
+    };
+    found.offer(readsMarks ? itemOfMark(name, ITEM_MARK.exec(line)?.[1])?.spread : undefined, read, name);
   }
 }
 

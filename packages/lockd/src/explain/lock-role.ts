@@ -1,7 +1,7 @@
 /** Recognizes the locks of elections and spreads by their marks. The CLI and the dashboard share this. */
 
 import { printable } from '@lockd/client/portable';
-import { itemOfMark, type NameInfo, type Owner, ROLE_METADATA } from '@lockd/client/protocol';
+import { itemOfMark, type NameInfo, type Owner, type PastHold, ROLE_METADATA } from '@lockd/client/protocol';
 
 export type LockRole =
   { readonly type: 'election' | 'spread' } | { readonly type: 'item'; readonly spread: string; readonly id: string };
@@ -13,6 +13,11 @@ export function roleOfOwner(name: string, owner: Owner | undefined): LockRole | 
   if (item !== undefined) return { type: 'item', ...item };
   if (ROLE_METADATA.member in metadata) return { type: 'spread' };
   return ROLE_METADATA.candidate in metadata ? { type: 'election' } : undefined;
+}
+
+/** Returns the spread of an item's hold, from a search by prefix. */
+export function spreadOfHold({ name = '', metadata }: PastHold): string | undefined {
+  return itemOfMark(name, metadata?.[ROLE_METADATA.item])?.spread;
 }
 
 /** The holder may have no mark, as in an earlier release. */

@@ -12,8 +12,8 @@ import { isUnused, type LimiterState, type LockReader, limiterPartOf, readLimite
 import { explainLimiter } from './limiter-text.ts';
 import { type LockRole, roleOf, roleOfOwner, roleText } from './lock-role.ts';
 import { ownerText } from './owner-text.ts';
-import { readSpread, type SpreadState, spreadAround } from './spread-state.ts';
-import { explainSpread, unownedItemText } from './spread-text.ts';
+import type { ItemState, SpreadState } from './spread-state.ts';
+import { explainItem, explainSpread } from './spread-text.ts';
 
 /** Maximum number of locks to follow in a chain of waiting holders. */
 const LINKS_MAX = 20;
@@ -72,10 +72,12 @@ export interface Chain {
   readonly isDeadlock: boolean;
   /** Set if the inspected lock is a part of a limiter. */
   readonly limiter: LimiterState | undefined;
-  /** Set if the inspected lock is that of a spread. */
-  readonly spread: SpreadState | undefined;
-  /** The name of the spread in which the inspected lock is an item, or would be one. */
-  readonly itemOf: string | undefined;
+}
+
+/** What a spread has to do with the inspected lock. */
+export interface SpreadRoles {
+  readonly spread?: SpreadState | undefined;
+  readonly item?: ItemState | undefined;
 }
 
 /** Follows the wait-for graph from a lock: to the lock that its holder waits for, and so on. */
@@ -93,13 +95,7 @@ export async function chainFrom(name: string, reader: LockReader): Promise<Chain
   // changed, all of them existed at the same time.
   if (cycle.some(({ index }) => index !== cycle[0]?.index))
     for (const info of cycle) isDeadlock &&= isSameLink(linkOf(info), linkOf(await reader.inspect(info.name)));
-  const first = names[0] as NameInfo;
-  const [limiter, spread, itemOf] = await Promise.all([
-    readLimiter(first, reader),
-    readSpread(first, reader),
-    spreadAround(first, reader),
-  ]);
-  return { names, isDeadlock, limiter, spread, itemOf };
+  return { names, isDeadlock, limiter: await readLimiter(names[0] as NameInfo, reader) };
 }
 
 /**
@@ -172,13 +168,16 @@ function excludes(info: NameInfo, { mode, permits = 1 }: BlockedBy): boolean {
  * Like `explain`, with the state of a spread, or the limits of a limiter. Those are all that matters of a limiter's inner
  * locks, and between its calls.
  */
-export function explainChain({ names, isDeadlock, limiter, spread, itemOf }: Chain, nowMs: number): string[] {
+export function explainChain(
+  { names, isDeadlock, limiter, spread, item }: Chain & SpreadRoles,
+  nowMs: number,
+): string[] {
   const first = names[0] as NameInfo;
   if (spread !== undefined)
-    return [...explainSpread(spread), ...(first.waiterCount > 0 ? explain(names, nowMs, isDeadlock) : [])];
+    return [...explainSpread(spread, nowMs), ...(first.waiterCount > 0 ? explain(names, nowMs, isDeadlock) : [])];
   if (limiter === undefined)
-    return itemOf !== undefined && isUnused(first)
-      ? [unownedItemText(first.name, itemOf)]
+    return item !== undefined && isUnused(first)
+      ? explainItem(first.name, item, nowMs)
       : explain(names, nowMs, isDeadlock);
   const hasCalls = limiter.part.role === 'calls' && first.holderCount > 0;
   return [...explainLimiter(first.name, limiter), ...(hasCalls ? explain(names, nowMs, isDeadlock) : [])];

@@ -1,7 +1,7 @@
 /** Keeps the losses of one spread from hiding all others. The nodes and the dashboard share this. */
 
 import type { PastHold } from '@lockd/client/protocol';
-import { roleOfOwner } from './lock-role.ts';
+import { spreadOfHold } from './lock-role.ts';
 
 /** One spread is sure of this part of the rows. */
 const SHARE_OF_SPREAD = 0.1;
@@ -10,10 +10,10 @@ const SHARE_OF_SPREAD = 0.1;
  * Selects up to `limit` losses, which are offered latest first. Beyond its latest few, the losses of a spread's items get
  * only the rows that no other loss needs.
  */
-export class LossQuota<Loss> {
+export class LossQuota {
   readonly #limit: number;
   readonly #counts = new Map<string, number>();
-  readonly #rows: { readonly loss: Loss; readonly isSpare: boolean }[] = [];
+  readonly #rows: { readonly loss: PastHold; readonly isSpare: boolean }[] = [];
   #spareCount = 0;
 
   constructor(limit: number) {
@@ -26,7 +26,7 @@ export class LossQuota<Loss> {
   }
 
   /** `spread` is set for the lock of an item. `read` is called only if the loss may be selected, and may return none. */
-  offer(spread: string | undefined, read: () => Loss | undefined): void {
+  offer(spread: string | undefined, read: () => PastHold | undefined): void {
     const count = spread === undefined ? 0 : (this.#counts.get(spread) ?? 0);
     const isSpare = count >= Math.max(1, Math.floor(SHARE_OF_SPREAD * this.#limit));
     if (this.isFull || (isSpare && this.#rows.length >= this.#limit)) return;
@@ -44,17 +44,14 @@ export class LossQuota<Loss> {
   }
 
   /** Latest first. */
-  get losses(): Loss[] {
+  get holds(): PastHold[] {
     return this.#rows.map(({ loss }) => loss);
   }
 }
 
 /** Applies a `LossQuota` to losses that are sorted latest first. */
 export function latestLosses(holds: readonly PastHold[], limit: number): PastHold[] {
-  const quota = new LossQuota<PastHold>(limit);
-  for (const hold of holds) {
-    const role = roleOfOwner(hold.name ?? '', hold);
-    quota.offer(role?.type === 'item' ? role.spread : undefined, () => hold);
-  }
-  return quota.losses;
+  const quota = new LossQuota(limit);
+  for (const hold of holds) quota.offer(spreadOfHold(hold), () => hold);
+  return quota.holds;
 }

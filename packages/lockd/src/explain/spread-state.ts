@@ -1,18 +1,38 @@
-/** Reads the members of a spread and their shares. The CLI and the dashboard share this. */
+/** Reads the members of a spread, their shares, and the items without an owner. The CLI and the dashboard share this. */
 
-import { type HolderInfo, itemNameOf, type NameInfo, ROLE_METADATA, summaryOfMark } from '@lockd/client/protocol';
+import {
+  type ClientMessage,
+  canonicalName,
+  type HolderInfo,
+  itemNameOf,
+  LIMITS,
+  type LockHistory,
+  type LockSearchResult,
+  listedCountOf,
+  type NameInfo,
+  type PastHold,
+  ROLE_METADATA,
+  type SpreadShares,
+} from '@lockd/client/protocol';
 import { isUnused, type LockReader } from './limiter-state.ts';
 import { roleOf, roleOfOwner } from './lock-role.ts';
 
-/** Twice the items that a spread can have, because other locks may have such names. */
-const LOCKS_READ = 20_000;
 /** How many segments of an unused name are tried as the ID of an item. */
 const ID_SEGMENTS = 4;
+/** A failing item is tried at least every 30 s. One that has been free for much longer has left the list. */
+const RETRIED_WITHIN_MS = 120_000;
+/** The sessions of instances that have crashed can expire this long after the others have left. */
+const LEFT_WITHIN_MS = 3_600_000;
+
+export interface SpreadReader extends Pick<LockReader, 'inspect'> {
+  /** Resolves to the result, with the original form of its texts. */
+  request<Result>(build: (id: number) => ClientMessage): Promise<Result>;
+}
 
 export interface SpreadMember extends Pick<HolderInfo, 'session' | 'identity' | 'metadata' | 'isDisconnected'> {
-  /** The items whose lock it holds, and those for whose lock it waits. */
-  readonly owned: number;
-  readonly awaited: number;
+  /** The items whose lock it holds, and those for whose lock it waits. Undefined unless the spread `isCounted`. */
+  readonly owned: number | undefined;
+  readonly awaited: number | undefined;
 }
 
 export interface SpreadState {
@@ -21,58 +41,155 @@ export interface SpreadState {
   readonly members: readonly SpreadMember[];
   /** The length of the list that a member has announced last. */
   readonly listed: number | undefined;
+  /** False if the node is of an earlier release. */
+  readonly isCounted: boolean;
   /** The items whose holder is no member. */
   readonly heldByOthers: number;
+  /** The items without a holder. Negative if more run than are listed. */
+  readonly unowned: number;
+  /** Set if the last member has left. */
+  readonly leftAt: number | undefined;
 }
 
-/** Returns undefined unless the lock is that of a spread. */
-export async function readSpread(info: NameInfo, reader: LockReader): Promise<SpreadState | undefined> {
-  if (!isSpread(info)) return undefined;
+/** The spread in which a lock is an item, or would be one. */
+export interface ItemState {
+  readonly spread: string;
+  readonly hasMembers: boolean;
+  /** Set if the item has no holder now, and the history knows it. */
+  readonly latest: PastHold | undefined;
+}
+
+/** Returns undefined unless the lock is that of a spread. `latest` is its last recorded hold, which shows a former one. */
+export async function readSpread(
+  info: NameInfo,
+  latest: PastHold | undefined,
+  reader: SpreadReader,
+): Promise<SpreadState | undefined> {
   const { name } = info;
-  const shares = info.holders.filter(({ mode }) => mode === 'shared');
+  const last = isUnused(info) && roleOfOwner(name, latest)?.type === 'spread' ? latest : undefined;
+  if (last === undefined && !isSpread(info)) return undefined;
+  const { shares } = await reader.request<Partial<SpreadShares>>((id) => [
+    'list',
+    id,
+    canonicalName(name),
+    0,
+    null,
+    null,
+    null,
+    'shares',
+  ]);
+  const holders = info.holders.filter(({ mode }) => mode === 'shared');
   // A member briefly holds the lock twice when it notifies the others.
-  const members = new Map(
-    shares.map(({ session, identity, metadata, isDisconnected }) => [
-      session,
-      {
+  const members = [...new Map(holders.map((holder) => [holder.session, holder])).values()]
+    .sort((a, b) => a.session - b.session)
+    .map(({ session, identity, metadata, isDisconnected }) => {
+      const share = shares && (shares.find((each) => each.session === session) ?? { owned: 0, awaited: 0 });
+      const details = { ...(identity && { identity }), ...(metadata && { metadata }) };
+      return {
         session,
-        owned: 0,
-        awaited: 0,
-        ...(identity && { identity }),
-        ...(metadata && { metadata }),
+        owned: share?.owned,
+        awaited: share?.awaited,
+        ...details,
         ...(isDisconnected && { isDisconnected }),
-      },
-    ]),
-  );
-  let heldByOthers = 0;
-  for (const lock of await reader.list(itemNameOf(name, ''), { limit: LOCKS_READ })) {
-    const [holder] = lock.holders;
-    const owner = holder && members.get(holder.session);
-    const role = roleOf(lock);
-    // A long response omits metadata. That shows in a member that has some of its own.
-    const isCut = holder?.metadata === undefined && Object.keys(owner?.metadata ?? {}).length > 1;
-    if (!isCut && (role?.type !== 'item' || role.spread !== name)) continue;
-    if (owner !== undefined) owner.owned++;
-    else if (holder !== undefined) heldByOthers++;
-    for (const waiter of lock.waiters.flatMap(({ session }) => members.get(session) ?? [])) waiter.awaited++;
-  }
-  const lists = shares.flatMap(({ metadata }) => summaryOfMark(metadata?.[ROLE_METADATA.member]) ?? []);
-  const latest = lists.findLast(({ digest }) => digest !== undefined) ?? lists.at(-1);
-  const oldestFirst = [...members.values()].sort((a, b) => a.session - b.session);
-  return { name, members: oldestFirst, listed: latest?.count, heldByOthers };
+      };
+    });
+  const listed = listedCountOf((last ? [last] : holders).map(({ metadata }) => metadata?.[ROLE_METADATA.member]));
+  const held = ownedBy(shares ?? []);
+  // The items of a spread without members have no owner, however old the node is.
+  const unowned = (shares ?? last) === undefined ? 0 : (listed ?? held) - held;
+  const counts = { isCounted: shares !== undefined, heldByOthers: held - ownedBy(members), unowned };
+  return { name, members, listed, ...counts, leftAt: last?.until };
 }
 
-/** Returns the spread that has this lock as an item, or would have if the lock is unused. */
-export async function spreadAround(info: NameInfo, reader: LockReader): Promise<string | undefined> {
+export function ownedBy(owners: readonly Pick<SpreadMember, 'owned'>[]): number {
+  return owners.reduce((sum, { owned = 0 }) => sum + owned, 0);
+}
+
+/** Returns the names of a member's first `limit` items. */
+export async function readItemsOf(
+  spread: string,
+  { session, metadata = {} }: SpreadMember,
+  limit: number,
+  reader: SpreadReader,
+): Promise<string[]> {
+  const names: string[] = [];
+  const [prefix, search] = [canonicalName(itemNameOf(spread, '')), { contains: '', order: 'name', session }] as const;
+  const count = Math.min(limit, LIMITS.maxRowsPerList);
+  if (count === 0) return names;
+  let locks: readonly NameInfo[] = [];
+  do {
+    const after = locks.length === 0 ? null : canonicalName(locks.at(-1)?.name ?? '');
+    ({ locks } = await reader.request<LockSearchResult>((id) => ['list', id, prefix, count, after, search]));
+    for (const lock of locks) {
+      const [holder, role] = [lock.holders[0], roleOf(lock)];
+      // A long response omits metadata. That shows in a member that has some of its own.
+      const isCut = holder?.metadata === undefined && Object.keys(metadata).length > 1;
+      if (holder?.session === session && (isCut || (role?.type === 'item' && role.spread === spread)))
+        names.push(lock.name);
+    }
+  } while (locks.length === count && names.length < limit);
+  return names.slice(0, limit);
+}
+
+/** The items without an owner that the history knows. */
+export interface UnownedPage {
+  /** The latest hold of each, by name. */
+  readonly holds: readonly PastHold[];
+  readonly isMore: boolean;
+  /** On all pages. It includes items that were removed from the list. */
+  readonly count: number;
+}
+
+/** Reads up to `limit` items whose names follow `after`. */
+export async function readUnowned(
+  spread: SpreadState,
+  { after, limit, nowMs }: { readonly after: string; readonly limit: number; readonly nowMs: number },
+  reader: SpreadReader,
+): Promise<UnownedPage> {
+  const { name, unowned, leftAt } = spread;
+  const since = Math.max(0, Math.floor(leftAt === undefined ? nowMs - RETRIED_WITHIN_MS : leftAt - LEFT_WITHIN_MS));
+  const holds: PastHold[] = [];
+  let [count, isMore] = [0, unowned > 0];
+  while (isMore && holds.length < limit) {
+    const rows = Math.min(limit - holds.length, LIMITS.maxRowsPerReport);
+    const fields = [since, null, rows, true, false, canonicalName(holds.at(-1)?.name ?? after)] as const;
+    const page = await reader.request<LockHistory>((id) => [
+      'search-history',
+      id,
+      canonicalName(itemNameOf(name, '')),
+      ...fields,
+    ]);
+    if (page.unownedCount === undefined) return { holds: [], isMore: false, count: 0 };
+    holds.push(...page.holds);
+    [count, isMore] = [page.unownedCount, page.isMore];
+  }
+  if (isMore || after !== '') return { holds, isMore, count };
+  // Unlike a removed item, a failing one was granted recently, and one of the last member has ended last.
+  const likeliest = holds.toSorted((a, b) => (leftAt === undefined ? b.token - a.token : b.until - a.until));
+  const kept = new Set(likeliest.slice(0, unowned));
+  return { holds: holds.filter((hold) => kept.has(hold)), isMore, count };
+}
+
+/** Returns undefined unless the lock is an item of a spread, has been one, or is unused and has the name of one. */
+export async function readItem(
+  info: NameInfo,
+  latest: PastHold | undefined,
+  reader: SpreadReader,
+): Promise<ItemState | undefined> {
   if (!isUnused(info)) {
     const role = roleOf(info);
-    return role?.type === 'item' ? role.spread : undefined;
+    return role?.type === 'item' ? { spread: role.spread, hasMembers: true, latest: undefined } : undefined;
   }
+  // The credential may not see the lock.
+  const hasMembers = (spread: string): Promise<boolean> => reader.inspect(spread).then(isSpread, () => false);
+  const role = roleOfOwner(info.name, latest);
+  if (role?.type === 'item') return { spread: role.spread, hasMembers: await hasMembers(role.spread), latest };
+  // Other code has used the name.
+  if (latest !== undefined) return undefined;
   const segments = info.name.split('/');
   for (let count = 1; count <= Math.min(ID_SEGMENTS, segments.length - 1); count++) {
-    // The credential may not see the lock.
-    const outer = await reader.inspect(segments.slice(0, -count).join('/')).catch(() => undefined);
-    if (outer !== undefined && isSpread(outer)) return outer.name;
+    const spread = segments.slice(0, -count).join('/');
+    if (await hasMembers(spread)) return { spread, hasMembers: true, latest };
   }
   return undefined;
 }

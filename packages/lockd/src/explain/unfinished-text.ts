@@ -20,7 +20,7 @@ export function kindText({ name, code, isPermanent }: FailedItems): string {
 }
 
 /** Lists IDs like `7030, 7031 and 8 more`. Empty if the failures have none. */
-export function idsText({ ids, count }: FailedItems, limit: number = ids.length): string {
+export function idsText({ ids, count }: Pick<FailedItems, 'ids' | 'count'>, limit: number = ids.length): string {
   const shown = ids
     .slice(0, limit)
     .map((id) => (id.includes(',') ? printable(JSON.stringify(id)) : printable(id, 'word')));

@@ -81,6 +81,18 @@ export function* listSessions(
   };
 }
 
+/** Returns the names that a session holds. Log entries may be applied whenever the generator yields. */
+export function* namesHeldBy(state: TableState, id: number): Generator<void, ReadonlySet<string>, void> {
+  const names = new Set<string>();
+  const step = { visited: 0 };
+  for (const request of state.sessions.get(id)?.requests.values() ?? []) {
+    const parts = partsOf(request);
+    if (request.isGranted) for (const { name } of parts) names.add(name);
+    if (isStepOver(step, parts.length)) yield;
+  }
+  return names;
+}
+
 function isStepOver(step: { visited: number }, count: number): boolean {
   step.visited += count;
   if (step.visited < RANKED_PER_STEP) return false;

@@ -81,12 +81,12 @@ for (const { title, start, tags } of SITES)
 
     test('the losses of a spread hide no other loss, whose link opens with it', async () => {
       const client = await site.connect({ prefix: 'losses/' });
-      const lock = await client.acquire('export:eu', { maxHold: 250 });
-      await until('the loss', () => lock.signal.aborted);
+      await client.acquire('export:eu');
+      await (await client.acquire('export:eu', { steal: true })).release();
       (await site.spread({ prefix: 'losses/', sessionTtl: '5s' }, { count: 250 })).child.kill('SIGKILL');
       await until('the losses', async () => (await client.list('sync')).length === 0);
       expect(await site.lockd('history', '--lost')).toContain('losses/export:eu');
-      expect(await site.lockd('why', 'losses/export:eu')).toContain('lost the lock: maxHold expired');
+      expect(await site.lockd('why', 'losses/export:eu')).toContain('lost the lock: taken by force');
 
       const { page, screenshot } = await site.open('overview');
       const link = page.locator('.card', { hasText: 'Latest losses' }).getByRole('link', { name: 'losses/export:eu' });
@@ -99,8 +99,68 @@ for (const { title, start, tags } of SITES)
       await link.click();
       await expect
         .poll(() => page.getByLabel('Why').getByRole('listitem').allInnerTexts())
-        .toEqual([expect.stringContaining('lost the lock: maxHold expired'), expect.stringContaining('is held')]);
+        .toEqual([expect.stringContaining('lost the lock: taken by force'), expect.stringContaining('is held')]);
       await screenshot('linked-loss');
+    });
+
+    test('items that keep failing are named, and their pages differ from that of an unused name', async () => {
+      await site.spread({ prefix: 'failing/', sessionTtl: '5m' }, { count: 9, failing: ['t2', 't7'] });
+      const { page, screenshot, overflow } = await site.open('overview', PHONE);
+      const warning = page.getByLabel('Stalled work').getByRole('listitem').filter({ hasText: 'failing/sync' });
+      await warning.getByText('has 9 items: 2 without an owner.').waitFor();
+      await screenshot('stalls');
+      await warning.getByRole('link').click();
+      const items = page.locator('.card', { hasText: 'Items without an owner' }).getByRole('link');
+      await expect.poll(() => items.allInnerTexts()).toEqual(['failing/sync/t2', 'failing/sync/t7']);
+      expect(await overflow()).toBe(0);
+      await screenshot('failing');
+      // An attempt holds the lock for a moment.
+      await expect.poll(() => site.lockd('why', 'failing/sync')).toContain('Without an owner: t2, t7');
+      await items.first().click();
+      await page.getByText('failing/sync/t2 is an item of the spread failing/sync, and has no owner.').waitFor();
+      await screenshot('failing-item');
+      const unused = await site.open('lock/failing/sync/t99');
+      await unused.page.getByText('failing/sync/t99 is free, and no hold of it is recorded.').waitFor();
+    });
+
+    test('the items of a disconnected instance are named, and the list can be filtered by its holder', async () => {
+      const member = await site.spread({ prefix: 'killed/', sessionTtl: '5m' }, { count: 12 });
+      await (await site.connect({ prefix: 'killed/' })).acquire('sync/other');
+      member.child.kill('SIGKILL');
+      const { page, screenshot } = await site.open('overview');
+      const warning = page.getByLabel('Stalled work').getByRole('listitem').filter({ hasText: 'killed/sync' });
+      await warning.getByText('12 on a disconnected instance').waitFor();
+      expect(await site.lockd('why', 'killed/sync')).toContain('On a disconnected instance: t0, t1, t10, t11, t2,');
+      await warning.getByRole('link').click();
+      await page.getByRole('link', { name: 'killed/sync/t0' }).waitFor();
+      await screenshot('disconnected');
+      await page.getByRole('link', { name: 'Show all 12' }).click();
+      const rows = page.locator('.card', { hasText: 'Locks that contain' }).first().locator('tbody tr');
+      await expect.poll(() => rows.filter({ hasText: 'disconnected' }).count()).toBe(12);
+      expect(await rows.count()).toBe(12);
+      await screenshot('filtered');
+      await page.getByRole('button', { name: 'Show all holders' }).click();
+      await rows.filter({ hasText: 'sync/other' }).locator('[data-title=Holder]').getByRole('link').click();
+      await expect.poll(() => rows.locator('.name').allInnerTexts()).toEqual(['killed/sync/other']);
+    });
+
+    test('all items are named after the last instance has died', async () => {
+      const member = await site.spread({ prefix: 'gone/', sessionTtl: '5s' }, { count: 25 });
+      const { page, screenshot } = await site.open('lock/gone/sync');
+      await page.getByText('over 1 instance').waitFor();
+      member.child.kill('SIGKILL');
+      await page.getByText('gone/sync is a spread of 25 items, whose last instance left').waitFor();
+      const card = page.locator('.card', { hasText: 'Items without an owner' });
+      const names = range(25)
+        .map((id) => `gone/sync/t${id}`)
+        .toSorted();
+      await expect.poll(() => card.getByRole('link').allInnerTexts()).toEqual(names.slice(0, 20));
+      await card.getByRole('button', { name: 'Next' }).click();
+      await expect.poll(() => card.getByRole('link').allInnerTexts()).toEqual(names.slice(20));
+      await screenshot('gone');
+      expect(JSON.parse(await site.lockd('why', 'gone/sync', '-o', 'json')).spread.unownedItems).toEqual(names);
+      await page.getByRole('link', { name: 'Overview' }).click();
+      await page.getByText('has 25 items: 25 without an owner. Its last instance left').waitFor();
     });
 
     test('an endless waiter is not called normal, and outranks the items of a new spread', async () => {

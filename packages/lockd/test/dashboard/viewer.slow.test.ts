@@ -25,6 +25,9 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard with a credential that may see on
     await using both = await connect(options);
     await using other = await connect({ ...options, metadata: { team: 'hidden' } });
     await other.acquire('hidden/1');
+    await other.limiter('hidden/api', { concurrency: 1 }).pause('1h');
+    other.spread('hidden/sync', { items: [1], onError: () => {} }, () => Promise.reject(new Error('broken')));
+    await other.limiter('billing/api', { concurrency: 1 }).pause('1h');
     await both.acquire('billing/1');
     both.acquire('hidden/1', { wait: '1h' }).catch(() => {});
     await until('the waiter', () => node.status().waiting === 1);
@@ -39,6 +42,8 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard with a credential that may see on
     };
     await page.getByRole('heading', { name: 'Healthy' }).waitFor();
     await page.getByText('The credential viewer sees only locks that start with billing/').waitFor();
+    await page.getByText('The limiter billing/api is paused.').waitFor();
+    await expectNothingHidden();
     await page.getByRole('link', { name: 'Sessions' }).click();
     await page.getByText('1 open').waitFor();
     await expectNothingHidden();

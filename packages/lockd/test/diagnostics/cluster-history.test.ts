@@ -38,7 +38,7 @@ function setUp(own: object, other: object) {
     return new ClusterHistory({
       self,
       clock,
-      own: { read },
+      own: { read, isHeld: () => false },
       peers: { sendApp },
     });
   });

@@ -178,7 +178,7 @@ describe('the merged history of two nodes', () => {
     const histories: ClusterHistory = new ClusterHistory({
       self: nodeId('n1'),
       clock: new FakeClock(),
-      own: { read: async () => ({ ...empty, ...own }) },
+      own: { read: async () => ({ ...empty, ...own }), isHeld: () => false },
       peers: {
         sendApp(peer, payload) {
           const answer = { ...payload, type: 'history-answer', json: JSON.stringify({ ...empty, ...other }) };

@@ -124,6 +124,7 @@ export class FixtureNode {
         history: async () => undefined,
         foundTaken: () => {},
         pollCount: () => 0,
+        leftSpreads: () => new Map(),
       },
       // A shared counter stands in for randomness, so that request IDs of different nodes never collide.
       random: () => fixture.nextRandom++,

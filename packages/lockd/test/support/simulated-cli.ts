@@ -4,6 +4,7 @@ import { onTestFinished, vi } from 'vitest';
 import * as connection from '../../src/cli/client/connection.ts';
 import * as queries from '../../src/cli/client/query.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
+import { realClock } from '../../src/support/clock.ts';
 import { clientUrlOf } from '../../src/testing/simulated-node.ts';
 import type { TestCluster } from '../../src/testing/test-cluster.ts';
 
@@ -27,11 +28,13 @@ export function simulatedCli() {
       });
     });
   return {
+    query,
     tap: (own: Transport): Transport => (transport ??= own) && own,
     /** Returns a function that resolves to the output of a command. */
     attach(cluster: TestCluster, operator: LockClient) {
       vi.spyOn(connection, 'withClient').mockImplementation((_settings, use) => use(operator));
       vi.spyOn(queries, 'queryFor').mockResolvedValue(query);
+      vi.spyOn(realClock, 'wallMs').mockImplementation(() => cluster.date.getTime());
       onTestFinished(() => void vi.restoreAllMocks());
       return async (command: Command, name: string, output = 'text'): Promise<string> => {
         const printed: string[] = [];

@@ -16,6 +16,7 @@ import { type Polled, ReportFreshness, usePoll } from './polling.ts';
 import { linkTo, optionsWith, type Route, useRoute } from './route.ts';
 import { FoundSchedules, ProblemCount, ProblemNotice, SchedulesView, useProblemCount } from './schedules-view.tsx';
 import { SessionsView } from './sessions-view.tsx';
+import { StallNotice } from './stalls.tsx';
 
 const TABS = [
   ['overview', 'Overview'],
@@ -109,6 +110,7 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
       <main>
         <ReportFreshness.Provider value={setView}>
           {route.view === 'overview' && <ProblemNotice count={problems} />}
+          {route.view === 'overview' && <StallNotice />}
           {route.view === 'overview' && status && (
             <Overview route={route} status={status} samples={samples} isLive={error === undefined} />
           )}

@@ -95,13 +95,15 @@ interface LoadedHistory extends LockHistory {
   readonly losses: readonly PastHold[];
   /** The loss that a link has selected. */
   readonly linkedLoss: PastHold | undefined;
-  /** The last recorded hold, whatever time is selected. Undefined while the lock is held. */
+  /** The last recorded hold, whatever time is selected, and whether a later one is in progress. */
   readonly latest: PastHold | undefined;
+  readonly isHeld: boolean;
 }
 
-export function useHistory(route: Route): Polled<LoadedHistory> {
+/** Polls the history of the route's lock, and reads at once when `key` changes. */
+export function useHistory(route: Route, key: string): Polled<LoadedHistory> {
   const until = untilOf(route);
-  return usePoll(String(until), () => loadHistory(route.text, until), { intervalMs: HISTORY_POLL_MS });
+  return usePoll(`${until} ${key}`, () => loadHistory(route.text, until), { intervalMs: HISTORY_POLL_MS });
 }
 
 async function loadHistory(name: string, until: number | null): Promise<LoadedHistory> {
@@ -127,7 +129,7 @@ async function loadHistory(name: string, until: number | null): Promise<LoadedHi
   const distanceOf = (hold: PastHold): number => Math.abs(hold.until - (until ?? 0));
   const losses = (lost?.holds ?? []).toSorted((a, b) => distanceOf(a) - distanceOf(b));
   const linkedLoss = losses.find((hold) => distanceOf(hold) <= SKEW_MS);
-  return { ...history, losses, linkedLoss, latest: present.current.length === 0 ? present.holds[0] : undefined };
+  return { ...history, losses, linkedLoss, latest: present.holds[0], isHeld: present.current.length > 0 };
 }
 
 function TimePicker({ route }: { readonly route: Route }): JSX.Element {
@@ -182,7 +184,7 @@ export function History({ route, polled }: HistoryProps): JSX.Element {
   const gaps = data.gaps.filter((gap) => gap.since > 0 && gap.until > period.since);
   const start = data.gaps.find((gap) => gap.since === 0);
   const notes = [
-    'Only holds that were long, made others wait, or were lost are recorded.',
+    'Only holds that were long, made others wait, were lost, or belong to an item of a spread are recorded.',
     data.isMore ? 'Set a time to see earlier ones.' : start && `The records begin at ${clockText(start.until)}.`,
     data.currentCount === null && 'The current holders are unknown.',
     (data.currentCount ?? 0) > data.current.length &&

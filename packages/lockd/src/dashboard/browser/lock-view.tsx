@@ -1,16 +1,16 @@
 import { printable } from '@lockd/client/portable';
-import { canonicalName, type HolderInfo, LIMITS, type NameInfo, type ScheduleInfo } from '@lockd/client/protocol';
+import type { HolderInfo, NameInfo, ScheduleInfo } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { lossText } from '../../explain/hold-text.ts';
-import type { LockReader } from '../../explain/limiter-state.ts';
+import { isUnused } from '../../explain/limiter-state.ts';
 import { roleOf } from '../../explain/lock-role.ts';
-import { type Chain, chainFrom, explainChain } from '../../explain/lock-text.ts';
+import { type Chain, chainFrom, explainChain, type SpreadRoles } from '../../explain/lock-text.ts';
 import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
 import { explainSchedule } from '../../explain/schedule-text.ts';
+import { readItem, readSpread } from '../../explain/spread-state.ts';
 import { readUnfinished, timesIn, type UnfinishedState } from '../../explain/unfinished-state.ts';
 import { clusterNowMs } from './cluster-time.ts';
-import { connection } from './connection.ts';
 import { EndBadge, History, isLoss, useHistory } from './history.tsx';
 import { KindBadge } from './locks-view.tsx';
 import { pageOf } from './pager.tsx';
@@ -28,10 +28,11 @@ import {
   Who,
 } from './parts.tsx';
 import { useViewData } from './polling.ts';
+import { READER } from './reader.ts';
 import type { Route } from './route.ts';
 import { ScheduleBadge, Ticks } from './schedule.tsx';
 import { loadRow, ScheduleSummary } from './schedules-view.tsx';
-import { SpreadMembers } from './spread-members.tsx';
+import { SpreadMembers, UnownedItems } from './spread-view.tsx';
 import { Unfinished } from './unfinished.tsx';
 
 /** Number of rows that a list shows until the user expands it. */
@@ -64,21 +65,7 @@ const WAITERS: readonly Column<Waiter>[] = [
   { title: 'Waited', kind: 'number', cell: ({ since }) => ageText(since) || undefined },
 ];
 
-const READER: LockReader = {
-  inspect: (name) => connection.request<NameInfo>((id) => ['inspect', id, canonicalName(name)]),
-  async list(prefix, { limit }) {
-    const rows: NameInfo[] = [];
-    for (let isMore = true; isMore && rows.length < limit;) {
-      const [count, after] = [Math.min(limit - rows.length, LIMITS.maxRowsPerList), rows.at(-1)?.name ?? null];
-      const page = await connection.request<NameInfo[]>((id) => ['list', id, canonicalName(prefix), count, after]);
-      rows.push(...page);
-      isMore = page.length === count;
-    }
-    return rows;
-  },
-};
-
-interface Loaded extends Chain {
+interface Loaded extends Chain, SpreadRoles {
   readonly listed?: ScheduleInfo | undefined;
   readonly unfinished?: UnfinishedState;
 }
@@ -92,16 +79,28 @@ interface LockViewProps {
 export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
   const name = route.text;
   const paging = { route, key: 'ticks', size: TICKS_SHOWN };
-  const polled = useViewData(route.options.get(paging.key) ?? '', async (): Promise<Loaded> => {
-    const found = await chainFrom(name, READER);
-    const [first] = found.names;
-    const report = first && scheduleOf(first, clusterNowMs());
-    if (!report) return found;
-    const own = await loadRow(first.name);
-    const state = await readUnfinished(first, report, own, READER, clusterNowMs(), (count) => pageOf(paging, count));
-    return { ...found, listed: own, unfinished: state };
-  });
-  const { names: chain = [], isDeadlock = false, limiter, spread, itemOf, listed, unfinished } = polled.data ?? {};
+  // Only the history knows a spread or an item once its lock is free.
+  const [hasRole, setHasRole] = useState(false);
+  const history = useHistory(route, String(hasRole));
+  const { linkedLoss, latest, isHeld } = history.data ?? {};
+  const polled = useViewData(
+    JSON.stringify([route.options.get(paging.key), latest?.token]),
+    async (): Promise<Loaded> => {
+      const found = await chainFrom(name, READER);
+      const first = found.names[0] as NameInfo;
+      const report = scheduleOf(first, clusterNowMs());
+      if (!report)
+        return {
+          ...found,
+          spread: await readSpread(first, latest, READER),
+          item: await readItem(first, latest, READER),
+        };
+      const own = await loadRow(first.name);
+      const state = await readUnfinished(first, report, own, READER, clusterNowMs(), (count) => pageOf(paging, count));
+      return { ...found, listed: own, unfinished: state };
+    },
+  );
+  const { names: chain = [], isDeadlock = false, limiter, spread, item, listed, unfinished } = polled.data ?? {};
   const [info, ...blockers] = chain;
   const nowMs = clusterNowMs();
   const schedule = info && scheduleOf(info, nowMs);
@@ -121,17 +120,16 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
   const isSchedule = schedule !== undefined;
   const isInner = limiter !== undefined && limiter.part.role !== 'calls';
   const isElection = info !== undefined && roleOf(info)?.type === 'election';
+  useEffect(() => setHasRole(info !== undefined && roleOf(info) !== undefined), [info]);
   useEffect(() => onLoaded(isSchedule), [isSchedule]);
   // The lock of a schedule is free between its runs, whether they succeed or fail.
   const showsLock = info !== undefined && !(isSchedule && stateOf(info) === 'free');
-  const history = useHistory(route);
-  const { linkedLoss, latest } = history.data ?? {};
-  const isLost = showsLock && stateOf(info) !== 'held' && latest !== undefined && isLoss(latest);
-  const loss = linkedLoss ?? (isLost ? latest : undefined);
+  const isLost = showsLock && stateOf(info) !== 'held' && isHeld === false && latest !== undefined && isLoss(latest);
+  const loss = linkedLoss ?? (isLost && (spread ?? item) === undefined ? latest : undefined);
   const sentences = [
     ...(loss ? [lossText(loss, clockText)] : []),
     ...runs,
-    ...(showsLock ? explainChain({ names: chain, isDeadlock, limiter, spread, itemOf }, nowMs) : []),
+    ...(showsLock ? explainChain({ names: chain, isDeadlock, limiter, spread, item }, nowMs) : []),
   ];
   return (
     <>
@@ -141,16 +139,18 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
             <h1>
               <Name name={name} />
             </h1>
-            {showsLock && (limiter ?? spread) === undefined && (
+            {showsLock && (limiter ?? spread ?? item?.latest) === undefined && (
               <Badge tone={STATE_TONES[stateOf(info)]}>{stateOf(info)}</Badge>
             )}
+            {(item?.latest ?? spread?.leftAt) !== undefined && <Badge tone="warn">no owner</Badge>}
             {isLost && <EndBadge hold={latest} />}
             {info && <KindBadge info={info} part={limiter?.part} />}
             {schedule && <ScheduleBadge schedule={schedule} />}
             {isDeadlock && <Badge tone="bad">deadlock</Badge>}
           </div>
         </header>
-        {info === undefined ? (
+        {/* Only the history tells a spread without members from a free lock. */}
+        {info === undefined || (isUnused(info) && (history.data ?? history.error) === undefined) ? (
           <Missing polled={polled} />
         ) : (
           <ul class="why" aria-label="Why">
@@ -164,9 +164,9 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
             Limiter: <LockLink name={limiter.name} />
           </footer>
         )}
-        {itemOf !== undefined && (
+        {item !== undefined && (
           <footer class="row">
-            Spread: <LockLink name={itemOf} />
+            Spread: <LockLink name={item.spread} />
           </footer>
         )}
         {blockers.length > 0 && (
@@ -181,7 +181,8 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
       {row && <ScheduleSummary row={row} />}
       {unfinished && <Unfinished name={name} state={unfinished} paging={paging} />}
       {schedule && <Ticks schedule={schedule} marks={row?.ticks ?? []} madeUp={unfinished?.madeUp ?? []} />}
-      {spread && <SpreadMembers spread={spread} />}
+      {spread && spread.unowned > 0 && <UnownedItems route={route} spread={spread} />}
+      {spread && spread.leftAt === undefined && <SpreadMembers spread={spread} />}
       {info && !isInner && !spread && (
         <Requests
           title={isElection ? 'Leader' : 'Holders'}

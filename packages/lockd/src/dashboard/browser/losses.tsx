@@ -21,6 +21,19 @@ interface LossRow extends PastHold {
   readonly earlier?: { readonly count: number; readonly text: string; readonly isCut: boolean };
 }
 
+export const END: Column<PastHold> = {
+  title: 'End',
+  cell: (hold) => (
+    <>
+      <EndBadge hold={hold} />
+      <small class="when">
+        {clockText(hold.until)}, after {hold.isApproximate && 'about '}
+        {preciseDurationText(Math.max(0, hold.until - hold.since))}
+      </small>
+    </>
+  ),
+};
+
 const COLUMNS: readonly Column<LossRow>[] = [
   {
     title: 'Lock',
@@ -42,18 +55,7 @@ const COLUMNS: readonly Column<LossRow>[] = [
     ),
   },
   HOLDER,
-  {
-    title: 'End',
-    cell: (hold) => (
-      <>
-        <EndBadge hold={hold} />
-        <small class="when">
-          {clockText(hold.until)}, after {hold.isApproximate && 'about '}
-          {preciseDurationText(Math.max(0, hold.until - hold.since))}
-        </small>
-      </>
-    ),
-  },
+  END,
 ];
 
 /** Polls the latest losses, and reads at once when `key` changes. */

@@ -1,3 +1,4 @@
+import { canonicalName, originalName } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { countText } from './parts.tsx';
 import { type Route, setOptions } from './route.ts';
@@ -22,10 +23,9 @@ export function pageOf(
 interface PagerProps {
   readonly paging: Paging;
   readonly count: number;
-  readonly labels?: readonly [back: string, forward: string];
 }
 
-export function Pager({ paging, count, labels = ['Later', 'Earlier'] }: PagerProps): JSX.Element | null {
+export function Pager({ paging, count }: PagerProps): JSX.Element | null {
   if (count <= paging.size) return null;
   const { number, first, end } = pageOf(paging, count);
   const turn = (step: number): void => setOptions(paging.route, { [paging.key]: [String(number + step)] });
@@ -33,10 +33,47 @@ export function Pager({ paging, count, labels = ['Later', 'Earlier'] }: PagerPro
     <div class="row">
       <small>{`${countText(first + 1)} to ${countText(end)} of ${countText(count)}`}</small>
       <button type="button" disabled={first === 0} onClick={() => turn(-1)}>
-        {labels[0]}
+        Later
       </button>
       <button type="button" disabled={end === count} onClick={() => turn(1)}>
-        {labels[1]}
+        Earlier
+      </button>
+    </div>
+  );
+}
+
+/** For a list by name: returns the last name of the previous page. The option `after` has that of each earlier page. */
+export function cursorOf({ options }: Route): string | undefined {
+  const after = options.getAll('after').at(-1);
+  return after === undefined ? undefined : originalName(after);
+}
+
+/** `last` is the last name of the current page, if another page follows. */
+export function CursorPager({
+  route,
+  last,
+}: {
+  readonly route: Route;
+  readonly last: string | undefined;
+}): JSX.Element | null {
+  const cursors = route.options.getAll('after');
+  if (cursors.length === 0 && last === undefined) return null;
+  return (
+    <div class="row">
+      <small>page {cursors.length + 1}</small>
+      <button
+        type="button"
+        disabled={cursors.length === 0}
+        onClick={() => setOptions(route, { after: cursors.slice(0, -1) })}
+      >
+        Previous
+      </button>
+      <button
+        type="button"
+        disabled={last === undefined || last === cursorOf(route)}
+        onClick={() => setOptions(route, { after: [...cursors, canonicalName(last ?? '')] })}
+      >
+        Next
       </button>
     </div>
   );

@@ -65,18 +65,26 @@ interface WhoProps {
   readonly isBrief?: boolean;
   /** Further text for the second line, after the owner's details. */
   readonly more?: readonly string[];
+  /** Links the name to the list of the owner's locks. */
+  readonly href?: string;
   /** Badges next to the name. */
   readonly children?: ComponentChildren;
 }
 
 /** Shows a holder, waiter or session: its name in the first line, and its details in the second. */
-export function Who({ owner, isBrief = false, more = [], children }: WhoProps): JSX.Element {
+export function Who({ owner, isBrief = false, more = [], href, children }: WhoProps): JSX.Element {
   const [first, ...others] = ownerParts(owner);
   const details = [...(isBrief ? others.slice(0, -1) : others), ...more];
   return (
     <div class="owner">
       <div class="row">
-        <bdi>{first}</bdi>
+        {href === undefined ? (
+          <bdi>{first}</bdi>
+        ) : (
+          <a href={href} title="Show only the locks of this holder">
+            <bdi>{first}</bdi>
+          </a>
+        )}
         {children}
       </div>
       <small class={isBrief ? 'brief' : undefined} title={details.join(', ')}>

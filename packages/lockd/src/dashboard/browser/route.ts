@@ -22,6 +22,11 @@ export function linkTo(view: Route['view'], text = '', options: URLSearchParams 
   return `#${view}${query === '' ? '' : `?${query}`}${text === '' ? '' : `/${encoded}`}`;
 }
 
+/** Links to the locks that a session holds, and whose names contain `text`. */
+export function linkToLocksOf(session: number, text: string): string {
+  return linkTo('locks', text, new URLSearchParams({ session: String(session) }));
+}
+
 /** Returns the route's options with those in `changes` replaced. An empty array removes an option. */
 export function optionsWith({ options }: Route, changes: Readonly<Record<string, readonly string[]>>): URLSearchParams {
   return new URLSearchParams([

@@ -1,3 +1,5 @@
+import type { HeldLock } from '@lockd/client';
+import type { Stalls } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
 import { inspect, list } from '../../../src/cli/commands/inspect.ts';
 import { why } from '../../../src/cli/commands/why.ts';
@@ -8,7 +10,14 @@ async function setUp(count?: number) {
   const cli = simulatedCli();
   const scene = await open(count, cli.tap);
   const run = cli.attach(scene.cluster, await scene.cluster.connect());
-  return { ...scene, linesOf: async (...args: Parameters<typeof run>) => (await run(...args)).trim().split('\n') };
+  const stalls = async (prefix = '') =>
+    (await scene.cluster.advanceUntil(cli.query<Stalls>((id) => ['list', id, prefix, 0, null, null, null, 'stalls'])))
+      .spreads;
+  return {
+    ...scene,
+    stalls,
+    linesOf: async (...args: Parameters<typeof run>) => (await run(...args)).trim().split('\n'),
+  };
 }
 
 const as = (app: string) => ({ client: { metadata: { app } } });
@@ -40,12 +49,83 @@ test('lockd why names the instances of a spread with their shares, and the owner
   );
 });
 
-test('lockd why counts the items without an owner, and explains one', async () => {
+const failing =
+  (...ids: number[]) =>
+  (id: number, term: HeldLock) =>
+    ids.includes(id) ? Promise.reject(new Error('broken')) : aborted(term);
+
+test('lockd why names the items that fail at once, and tells them from a name that was never used', async () => {
+  const { cluster, fleet, linesOf, stalls } = await setUp(4);
+  await fleet.start('a', { work: failing(1, 3) });
+  await cluster.advance('605s');
+  expect((await linesOf(why, 'app/sync')).slice(1)).toEqual(
+    matching(/^2 items have no owner.*onError/, /owns 2 items/, /^Without an owner: 1, 3$/),
+  );
+  expect(await linesOf(why, 'app/sync/1')).toEqual(
+    matching(
+      /^app\/sync\/1 is an item of the spread app\/sync, and has no owner\.$/,
+      /owned it last, for 0 ms/,
+      /onError/,
+    ),
+  );
+  expect(await linesOf(why, 'app/sync/9')).toEqual(matching(/^app\/sync\/9 is free, and no hold of it is recorded/));
+  expect(await stalls()).toEqual([{ name: 'app/sync', listed: 4, unowned: 2, disconnected: 0 }]);
+  expect([await stalls('app/'), await stalls('other/')]).toMatchObject([{ length: 1 }, []]);
+});
+
+test('lockd why does not take an item that has just left the list for a failing one', async () => {
   const { cluster, fleet, linesOf } = await setUp(3);
-  await fleet.start('a', { work: (id, term) => (id === 1 ? Promise.reject(new Error('broken')) : aborted(term)) });
-  await cluster.advance('2s');
-  expect((await linesOf(why, 'app/sync'))[1]).toMatch(/^1 item has no owner.*onError/);
-  expect(await linesOf(why, 'app/sync/1')).toEqual(matching(/^app\/sync\/1 has no owner in the spread app\/sync\./));
+  await fleet.start('a', { work: failing(1), every: '1s' });
+  await cluster.advance('40s');
+  fleet.list = [0, 1];
+  await cluster.advance('3s');
+  expect((await linesOf(why, 'app/sync')).slice(-2)).toEqual(
+    matching(/^Without an owner: 1$/, /^Items have recently left the list/),
+  );
+  await cluster.advance('2m');
+  expect((await linesOf(why, 'app/sync')).at(-1)).toBe('Without an owner: 1');
+});
+
+test('lockd why names the items of a crashed instance, and all items after the last instance has left', async () => {
+  const { cluster, fleet, linesOf, stalls } = await setUp(450);
+  const spreadOf = async () => JSON.parse((await linesOf(why, 'app/sync', 'json')).join('')).spread;
+  await fleet.start('ab');
+  await cluster.advance('60s');
+  expect(await stalls()).toEqual([]);
+  const names = fleet.member('b').spread.owned.map((id) => `app/sync/${id}`);
+  fleet.crash('b');
+  await cluster.advance('1s');
+  expect((await spreadOf()).disconnectedItems).toEqual(names.toSorted());
+  expect((await linesOf(why, 'app/sync'))[1]).toMatch(/^225 items belong to a disconnected instance/);
+  expect(await stalls()).toMatchObject([{ unowned: 0, disconnected: 225 }]);
+
+  await cluster.advance('30s');
+  await fleet.close('a');
+  expect(await linesOf(why, 'app/sync')).toEqual(
+    matching(
+      /^app\/sync is a spread of 450 items, whose last instance left/,
+      /^450 items have no owner/,
+      /^Without an owner: 0, 1, 10, .* and 250 more, which -o json lists$/,
+      /lost the lock/,
+    ),
+  );
+  expect((await spreadOf()).unownedItems).toEqual(fleet.list.map((id) => `app/sync/${id}`).toSorted());
+  expect((await linesOf(why, 'app/sync/7')).at(-1)).toBe('The spread has no instance.');
+  expect(await stalls()).toMatchObject([{ unowned: 450, leftAt: expect.any(Number) }]);
+  await cluster.setDate('2027-03-02T04:00:00Z');
+  expect(await stalls()).toEqual([]);
+});
+
+test('lockd why counts the items that the history lacks, and says where their names are', {
+  tags: 'thorough',
+}, async () => {
+  const { cluster, fleet, linesOf } = await setUp(2100);
+  await fleet.start('a');
+  await cluster.advance('5s');
+  await fleet.close('a');
+  expect((await linesOf(why, 'app/sync')).at(-1)).toMatch(
+    /^The history lacks the names of 100 items.* lockd ls app\/sync\/ shows/,
+  );
 });
 
 test('lockd why shows the items that wait for an instance which is no member', async () => {
@@ -71,7 +151,7 @@ test('an ID with slashes does not hide its spread', async () => {
   a.spread('eu/sync', { items: ['acme/shop'] }, (_, term) => aborted(term));
   await cluster.advance('1s');
   expect((await linesOf(why, 'app/eu/sync/acme/shop'))[0]).toContain('is an item of the spread app/eu/sync, owned');
-  expect((await linesOf(why, 'app/eu/sync/acme/blog'))[0]).toContain('has no owner in the spread app/eu/sync.');
+  expect((await linesOf(why, 'app/eu/sync/acme/blog'))[0]).toContain('The list of the spread app/eu/sync lacks');
 });
 
 test('an election is called one, and a lock with an endless waiter is not', async () => {

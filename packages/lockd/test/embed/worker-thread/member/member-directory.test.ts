@@ -143,7 +143,12 @@ const spanAt = (since: number): string => spanLine({ since, until: since + 1 });
 
 /** Returns the starts of the periods that the instance's history covers. */
 async function covered(): Promise<number[]> {
-  const records = await search(store.openHistory(), { name: 'a', since: 0, until: 99, limit: 9 }, undefined);
+  const records = await search(
+    store.openHistory(),
+    { name: 'a', since: 0, until: 99, limit: 9 },
+    undefined,
+    () => false,
+  );
   return records.covered.map(({ since }) => since);
 }
 
