@@ -5,7 +5,7 @@ import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { LockTable } from '../lock-table/lock-table.ts';
 import { SILENT_SINK } from '../lock-table/state/state.ts';
 import { directoriesNear, logDirectory } from '../storage/data-directory.ts';
-import { asOwnerOf } from '../storage/directory-owner.ts';
+import { asOwnerOf, TO_OWNER } from '../storage/directory-owner.ts';
 import { LockStateMachine } from '../storage/lock-state-machine.ts';
 import { isListeningInDirectory } from '../this-machine/directory-socket.ts';
 import { BackupFileError, type BackupHeader, openBackup } from './backup-file.ts';
@@ -77,7 +77,7 @@ async function readDataDirectory(path: string): Promise<Required<RecoverySource>
 /** Like {@link readDisk}, but takes the path of a node's Raft log directory. */
 export async function readDirectory(directory: string): Promise<Required<RecoverySource> | undefined> {
   const { table, machine } = unusedTable();
-  const log = await replayStoppedNode(directory, LATEST_LEVEL, machine);
+  const log = await replayStoppedNode(directory, LATEST_LEVEL, machine, TO_OWNER);
   return log === undefined ? undefined : { header: undefined, ...describeLog(log, table) };
 }
 

@@ -1,5 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { giveToOwner } from '../storage/directory-owner.ts';
 
 const FILE = 'upgraded.json';
 
@@ -17,6 +18,7 @@ export async function upgradedSince(dataDir: string, level: number, start: numbe
   const sinceMs = isSame ? before.sinceMs : wallMs;
   // A failed write is harmless: it only delays the automatic rise of the cluster level.
   await writeFile(path, `${JSON.stringify({ level, start, sinceMs })}\n`, { mode: 0o600 }).catch(() => undefined);
+  giveToOwner(path);
   return sinceMs;
 }
 

@@ -8,21 +8,11 @@
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import {
-  chmodSync,
-  chownSync,
-  constants,
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  statfsSync,
-  unlinkSync,
-} from 'node:fs';
+import { chmodSync, constants, existsSync, lstatSync, readdirSync, statfsSync, unlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { ownerOf } from '../storage/directory-owner.ts';
+import { giveToOwner, makeSubdirectory } from '../storage/directory-owner.ts';
 import { realClock } from '../support/clock.ts';
 import { dial, shortPath, WRITABLE_BY_ALL } from '../this-machine/directory-socket.ts';
 import { bootId } from '../this-machine/local-machine.ts';
@@ -75,8 +65,7 @@ export async function openLife(dataDir: string, isOneMachine = true): Promise<Li
     throw new Error(`${dataDir} is on none of these file systems: ${Object.keys(SAFE_FILE_SYSTEMS).join(', ')}`);
   if (bootId() === '') throw new Error('the boot ID cannot be read from /proc');
   const folder = join(dataDir, FOLDER);
-  const owner = await ownerOf(dataDir);
-  if (mkdirSync(folder, { recursive: true, mode: 0o700 }) && owner) chownSync(folder, owner.uid, owner.gid);
+  await makeSubdirectory(folder);
   const system = lifeSystem(dataDir);
   // Names sort by their age, so that the newest crash is reported first.
   const seconds = Math.floor(realClock.wallMs() / 1000) >>> 0;
@@ -88,6 +77,7 @@ export async function openLife(dataDir: string, isOneMachine = true): Promise<Li
     // Without `exclusive`, the primary of node:cluster would own the socket.
     await once(server.listen({ path, exclusive: true }).unref(), 'listening');
     chmodSync(path, WRITABLE_BY_ALL);
+    giveToOwner(path);
     await system.contact(name);
   } catch (error) {
     server.close();

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { appendFile, mkdir, readdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { giveToOwner } from '../storage/directory-owner.ts';
 import { compact, type HistoryStore, sizesIn } from './history-lines.ts';
 
 const LIMITS: { readonly fileBytes: number; readonly totalBytes: number } = {
@@ -56,7 +57,7 @@ export class HistoryFiles implements HistoryStore {
     last.bytes += Buffer.byteLength(text);
     while (files.length > 1 && files.reduce((sum, { bytes }) => sum + bytes, 0) > this.#limits.totalBytes)
       await this.#shrink(files);
-    await appendFile(this.#pathOf(last), text, { mode: 0o600 });
+    await appendFile(this.#pathOf(last), text, { mode: 0o600 }).finally(() => giveToOwner(this.#pathOf(last)));
     this.#files = files;
   }
 
@@ -115,7 +116,7 @@ export class HistoryFiles implements HistoryStore {
     const { first } = isMerged ? before : file;
     const compacted = { first, last: file.last, isCompacted: true, bytes: bytes.length, sizes: sizesIn(bytes) };
     const temporary = join(this.#directory, TEMPORARY_FILE);
-    await writeFile(temporary, bytes, { mode: 0o600 });
+    await writeFile(temporary, bytes, { mode: 0o600 }).finally(() => giveToOwner(temporary));
     await rename(temporary, this.#pathOf(compacted));
     for (const replaced of isMerged ? files.splice(place - 1, 2, compacted) : files.splice(place, 1, compacted))
       if (this.#pathOf(replaced) !== this.#pathOf(compacted)) await rm(this.#pathOf(replaced), { force: true });
@@ -133,9 +134,12 @@ export class HistoryFiles implements HistoryStore {
 
   async #open(): Promise<HistoryFile[]> {
     // Not recursive: a data directory that was moved away must not reappear.
-    await mkdir(this.#directory, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EEXIST') throw error;
-    });
+    await mkdir(this.#directory, { mode: 0o700 }).then(
+      () => giveToOwner(this.#directory),
+      (error: NodeJS.ErrnoException) => {
+        if (error.code !== 'EEXIST') throw error;
+      },
+    );
     const all = await this.#list();
     const files = all.filter(isCurrent);
     for (const file of all) if (!files.includes(file)) await rm(this.#pathOf(file), { force: true });

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { authenticatesClients, type NodeConfiguration } from '../config/settings.ts';
+import { giveToOwner } from '../storage/directory-owner.ts';
 
 const FILE = 'peer-secret';
 const SECRET_BYTES = 32;
@@ -27,5 +28,6 @@ export async function ownSecretIn(dataDir: string): Promise<string> {
   const secret = randomBytes(SECRET_BYTES).toString('hex');
   // The port is closed even if this fails.
   await writeFile(path, secret, { mode: 0o600, flush: true }).catch(() => undefined);
+  giveToOwner(path);
   return secret;
 }

@@ -2,6 +2,7 @@ import { realpathSync, statSync } from 'node:fs';
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { StorageError } from '@lockd/raft/node';
+import { giveToOwner } from './directory-owner.ts';
 import { NodeStartError } from './node-error.ts';
 
 /** Only the owner may read the data directory. The log has the names of all locks, and the secrets of sessions. */
@@ -47,7 +48,9 @@ export async function directoriesNear(directory: string): Promise<readonly strin
  */
 export async function makeDataDirectory(dataDir: string): Promise<void> {
   try {
-    await mkdir(logDirectory(dataDir), { recursive: true, mode: PRIVATE });
+    const firstMade = await mkdir(logDirectory(dataDir), { recursive: true, mode: PRIVATE });
+    // A new data directory stays root's, so that the owner of its parent does not get the secrets of root's node.
+    if (firstMade !== undefined) giveToOwner(logDirectory(dataDir));
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const isBlocked = code === 'ENOTDIR' || code === 'EEXIST';

@@ -1,14 +1,14 @@
 // This module loads Raft and LevelDB. It is separate from data-directory.ts, which processes without a node import.
-import { mkdir } from 'node:fs/promises';
 import { lockDirectory, StorageError } from '@lockd/raft/node';
+import { makeSubdirectory, TO_OWNER } from './directory-owner.ts';
 
 /**
  * Runs `work` under the lock of `directory`, which is created if necessary. Resolves to false, without running `work`,
  * if this or another process has the lock.
  */
 export async function withDirectoryLock(directory: string, work: () => Promise<void>): Promise<boolean> {
-  await mkdir(directory, { recursive: true, mode: 0o700 });
-  const unlock = await lockDirectory(directory).catch((error: unknown) => {
+  await makeSubdirectory(directory);
+  const unlock = await lockDirectory(directory, TO_OWNER).catch((error: unknown) => {
     if (!(error instanceof StorageError) || error.code !== 'STORAGE_LOCKED') throw error;
   });
   if (unlock === undefined) return false;

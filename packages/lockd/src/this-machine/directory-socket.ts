@@ -10,6 +10,7 @@ import { Agent } from 'node:http';
 import { connect, createServer, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { join } from 'node:path';
 import { directSocket } from '@lockd/client/node';
+import { giveToOwner } from '../storage/directory-owner.ts';
 import { dialProvenHost, type HostedDirectory } from './host-proof.ts';
 
 const NAME = 'socket';
@@ -57,6 +58,7 @@ export async function listenInDirectory(
     try {
       await once(server.listen({ path, exclusive: true }), 'listening');
       chmodSync(temporary, WRITABLE_BY_ALL);
+      giveToOwner(temporary);
       const id = idOf(temporary);
       renameSync(temporary, socketPath(dataDir));
       return {

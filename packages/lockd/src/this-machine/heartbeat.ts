@@ -3,19 +3,10 @@
  * changing the file `heartbeat`, and no other process opens the log meanwhile. This misses a paused host, so no
  * guarantee depends on it.
  */
-import {
-  closeSync,
-  constants,
-  fchmodSync,
-  fchownSync,
-  openSync,
-  readFileSync,
-  statSync,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, constants, fchmodSync, openSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { StorageError } from '@lockd/raft/system';
+import { giveToOwner } from '../storage/directory-owner.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { type Clock, sleep } from '../support/clock.ts';
 
@@ -132,7 +123,8 @@ export function guardFile(dataDir: string, name: string): HeartbeatFile {
       const overwrite = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW;
       const file = openSync(path, mode === 'create' ? 'wx' : overwrite, PRIVATE);
       try {
-        giveToOwner(file, dataDir);
+        restrictMode(file);
+        giveToOwner(path);
         writeFileSync(file, text);
       } finally {
         closeSync(file);
@@ -148,15 +140,12 @@ export function guardFile(dataDir: string, name: string): HeartbeatFile {
   };
 }
 
-/** Root may host and leave the file behind. The directory's owner must then be able to write it, but nobody else. */
-function giveToOwner(file: number, dataDir: string): void {
+/** Only the directory's owner may write the file, even if it existed with a wider mode. */
+function restrictMode(file: number): void {
   try {
     fchmodSync(file, PRIVATE);
-    if (process.geteuid?.() !== 0) return;
-    const { uid, gid } = statSync(dataDir);
-    fchownSync(file, uid, gid);
   } catch {
-    // Some file systems have neither modes nor owners.
+    // Some file systems have no modes.
   }
 }
 

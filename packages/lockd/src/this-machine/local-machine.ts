@@ -2,6 +2,7 @@ import { closeSync, constants, openSync, readFileSync, statSync, unlinkSync, wri
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { logDirectory } from '../storage/data-directory.ts';
+import { giveToOwner } from '../storage/directory-owner.ts';
 import { decodeRecord, hostNameIn, type Machine } from './serving-record.ts';
 import type { Uptime } from './uptime.ts';
 
@@ -25,6 +26,7 @@ export function localMachine(dataDir: string, clusterId: string, uptime: Uptime)
       // after a truncation or rename.
       const file = openSync(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
       try {
+        giveToOwner(path);
         writeFileSync(file, text);
       } finally {
         closeSync(file);

@@ -1,5 +1,5 @@
 import dns from 'node:dns';
-import { chownSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import threads from 'node:worker_threads';
@@ -76,26 +76,6 @@ test('a node warns if its host name resolves to loopback, as a machine’s own n
   );
   await node.stop();
   expect(lines).toEqual([expect.stringMatching(/the peer port.*address=127\.0\.0\.1/)]);
-});
-
-test('a node warns when root uses the data directory of another user', async ({ skip }) => {
-  skip(process.getuid?.() !== 0, 'only root can work with the data of others');
-  const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
-  onTestFinished(() => rmSync(dataDir, { recursive: true }));
-  const lines: string[] = [];
-  const log = createLogger({ level: 'warn', format: 'human', write: (line) => lines.push(line) });
-  for (const user of [0, 65_534]) {
-    chownSync(dataDir, user, user);
-    const node = await LockNode.start(
-      {
-        ...{ name: 'n1', dataDir, initialCluster: new Map([['n1', '127.0.0.1:1']]) },
-        ...{ listenClient: { host: '127.0.0.1', port: 0 }, listenPeer: { host: '127.0.0.1', port: 0 } },
-      },
-      { log },
-    );
-    await node.stop();
-  }
-  expect(lines).toEqual([expect.stringContaining(`chown -R 65534:65534 ${dataDir}`)]);
 });
 
 test('createNode advises marking lockd as external in the bundler if its worker file is missing', async () => {

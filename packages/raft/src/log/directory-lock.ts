@@ -3,13 +3,14 @@ import path from 'node:path';
 import { Level } from 'level';
 import { claimDirectory, DATABASE_DIRECTORY } from './directory-claim.ts';
 import { openingError } from './level-disk.ts';
+import type { NewFiles } from './new-files.ts';
 
 /**
  * Takes a lock that the system frees when the process ends. Node.js has no file locks, so this keeps an empty LevelDB
  * open in `directory`, which must exist. Resolves to a function that frees the lock. Rejects with a `StorageError`,
  * whose code is `STORAGE_LOCKED` if the lock is taken.
  */
-export async function lockDirectory(directory: string): Promise<() => Promise<void>> {
+export async function lockDirectory(directory: string, newFiles?: NewFiles): Promise<() => Promise<void>> {
   const release = await claimDirectory(directory);
   const location = path.join(directory, DATABASE_DIRECTORY);
   const open = async (): Promise<Level> => {
@@ -31,5 +32,8 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
   } catch (error) {
     release();
     throw error;
+  } finally {
+    // An empty database creates files only while it opens.
+    newFiles?.onCreated(location);
   }
 }

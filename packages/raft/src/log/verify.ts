@@ -5,6 +5,7 @@ import { FIRST_FORMAT } from '../core/format-entry.ts';
 import type { LogIndex, Term } from '../core/ids.ts';
 import { openUsed } from '../node/stopped-node.ts';
 import { LevelDisk } from './level-disk.ts';
+import type { NewFiles } from './new-files.ts';
 import { isLeftover, readQuarantine } from './recovery.ts';
 import { StorageError } from './storage-error.ts';
 
@@ -41,8 +42,12 @@ export type Verdict =
  * Runs all startup checks on the data directory of a stopped node. Like a start, it records any damage in the
  * directory, so that it is reported again. A directory with a data format newer than `latestFormat` is `unknown`.
  */
-export async function verifyDirectory(directory: string, latestFormat: number = FIRST_FORMAT): Promise<Verdict> {
-  const disk = new LevelDisk(directory);
+export async function verifyDirectory(
+  directory: string,
+  latestFormat: number = FIRST_FORMAT,
+  newFiles?: NewFiles,
+): Promise<Verdict> {
+  const disk = new LevelDisk(directory, newFiles);
   try {
     const found = await openUsed(disk, latestFormat);
     if (found === undefined) return { type: 'empty' };

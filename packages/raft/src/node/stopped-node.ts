@@ -4,6 +4,7 @@ import type { Disk } from '../log/disk.ts';
 import { LevelDisk } from '../log/level-disk.ts';
 import type { NamedSnapshot } from '../log/log-records.ts';
 import { sourceIn } from '../log/log-store.ts';
+import type { NewFiles } from '../log/new-files.ts';
 import { openDirectory } from '../log/recovery.ts';
 import type { SnapshotSource } from '../log/storage.ts';
 import { StorageError } from '../log/storage-error.ts';
@@ -61,8 +62,9 @@ export function replayStoppedNode(
   directory: string,
   latestFormat: number,
   stateMachine: StateMachine,
+  newFiles?: NewFiles,
 ): Promise<ReplayedLog | undefined> {
-  return replayDisk(new LevelDisk(directory), latestFormat, stateMachine);
+  return replayDisk(new LevelDisk(directory, newFiles), latestFormat, stateMachine);
 }
 
 /** Like `replayStoppedNode`, but reads from the given `Disk` instead of a directory path. */

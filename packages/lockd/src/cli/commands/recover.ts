@@ -78,7 +78,7 @@ export async function recover(path: string, settings: Settings): Promise<number>
   const clusterId = randomUUID();
   const { name, dataDir, others } = target;
   const cluster = recoveredCluster(source, { clusterId, index, founder: name, others, isSuccessor });
-  await writeCluster(dataDir, cluster, await ownerOf(path)).catch((error: unknown) => {
+  await writeCluster(dataDir, cluster, ownerOf(path)).catch((error: unknown) => {
     if (error instanceof UnfinishedCluster)
       throw new CommandFailure(
         `${error.message}. Do not start a node there. Correct the disk error, delete ${logDirectory(dataDir)}, and run lockd recover again`,

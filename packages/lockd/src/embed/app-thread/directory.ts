@@ -18,6 +18,7 @@ import {
 import { dirname, isAbsolute, join } from 'node:path';
 import { shellWord } from '@lockd/client/portable';
 import { ConfigurationError } from '../../config/config.ts';
+import { giveToOwner } from '../../storage/directory-owner.ts';
 import { accountHome, currentHome, HOW_TO_RENAME, lockdDirectoryIn } from '../../storage/places.ts';
 import type { Peers } from '../discovery/peers.ts';
 import { containerMountOf } from './container.ts';
@@ -157,6 +158,7 @@ export function recordOnce(dataDir: string, name: string, value: string): string
 function writeWhole(path: string, value: string, publish: (from: string, to: string) => void): void {
   const temporary = `${path}.${randomUUID()}.tmp`;
   const file = openSync(temporary, 'wx', 0o600);
+  giveToOwner(temporary);
   try {
     try {
       writeSync(file, `${value}\n`);

@@ -2,6 +2,7 @@
 import { lstatSync, lutimesSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MAX_UNTOUCHED_MS } from '../../cluster/timing.ts';
+import { giveToOwner } from '../../storage/directory-owner.ts';
 import { atExit } from '../../support/at-exit.ts';
 import type { Clock } from '../../support/clock.ts';
 import { isInContainer } from './container.ts';
@@ -87,6 +88,7 @@ function writePid(path: string): void {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') throw error;
     writeFileSync(path, String(process.pid), { flag: 'wx', mode: 0o600 });
   }
+  giveToOwner(path);
 }
 
 /** Returns the process ID in the `starting` file, 0 if the file has none, and undefined if there is no file. */

@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { giveToOwner } from '../../storage/directory-owner.ts';
 
 const FILE = 'directory-id';
 
@@ -15,7 +16,11 @@ const FILE = 'directory-id';
 export function renewDirectoryId(dataDir: string, host: string): string {
   const path = join(dataDir, FILE);
   try {
-    writeFileSync(`${path}.tmp`, `${randomUUID()}@${host}`, { mode: 0o600 });
+    try {
+      writeFileSync(`${path}.tmp`, `${randomUUID()}@${host}`, { mode: 0o600 });
+    } finally {
+      giveToOwner(`${path}.tmp`);
+    }
     renameSync(`${path}.tmp`, path);
   } catch {
     // Ignore the error, because the instance must also start on a full disk.

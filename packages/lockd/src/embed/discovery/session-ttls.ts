@@ -6,6 +6,7 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { durationMs } from '@lockd/client/portable';
 import { DEFAULT_SESSION_TTL_MS, LIMITS } from '@lockd/client/protocol';
+import { giveToOwner } from '../../storage/directory-owner.ts';
 import { NodeStartError } from '../../storage/node-error.ts';
 
 const TTL_FILE = /^session-ttl-(\d+)$/;
@@ -14,8 +15,10 @@ const TTL_FILE = /^session-ttl-(\d+)$/;
 export function recordSessionTtl(dataDir: string, given: unknown): void {
   const ttlMs = durationMs(given === undefined || given === '' ? DEFAULT_SESSION_TTL_MS : given);
   if (ttlMs === undefined || ttlMs < LIMITS.minTtlMs || ttlMs > LIMITS.maxTtlMs) return;
+  const path = join(dataDir, `session-ttl-${Math.ceil(ttlMs)}`);
   try {
-    writeFileSync(join(dataDir, `session-ttl-${Math.ceil(ttlMs)}`), '', { mode: 0o600 });
+    writeFileSync(path, '', { mode: 0o600 });
+    giveToOwner(path);
   } catch (error) {
     throw new NodeStartError('data-directory', `cannot write to ${dataDir} (${(error as Error).message})`, error);
   }
