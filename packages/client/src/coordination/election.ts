@@ -8,17 +8,17 @@ import { publicCalls } from '../api/public-calls.ts';
 import { LOCK } from '../api/results.ts';
 import { startWork } from '../api/sections/unawaited-work.ts';
 import type { WatchOptions } from '../api/watch.ts';
-import { offAbort, onAbort } from '../errors/abort-relay.ts';
 import { forCaller, keepAsThrown } from '../errors/callers.ts';
-import { countAsHandled, Deferred, isExpected, isReasonOf } from '../errors/deferred.ts';
+import { countAsHandled, isExpected, isReasonOf } from '../errors/deferred.ts';
 import { closedError, invalid, isOfClose, type LockdError, ofLock } from '../errors/errors.ts';
 import { uncertain } from '../errors/outcome.ts';
 import { warnOf, warnOfError } from '../errors/warnings.ts';
 import { type HolderInfo, LIMITS, type NameInfo, ROLE_METADATA } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
+import { sleep } from '../time/sleep.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 import { warnOnce } from '../warnings/warn.ts';
-import { isTransient, MAX_BACKOFF_MS, runTerm, type TermEnd } from './term.ts';
+import { endsOnlyTerm, MAX_BACKOFF_MS, runTerm, type TermEnd } from './term.ts';
 
 /** Delay before an election candidate requests the lock again after a transient error. */
 const PAUSE_MS = 1000;
@@ -160,8 +160,8 @@ export class Election {
       } catch (error) {
         // Resolve instead of rejecting after `close()`. Services often do not await `run()`, so a rejection would crash
         // the process on every shutdown.
-        if (shutdown.hasBegun && (isOfClose(error) || isTransient(error))) return undefined as Value;
-        if (!isTransient(error)) throw error;
+        if (shutdown.hasBegun && (isOfClose(error) || endsOnlyTerm(error))) return undefined as Value;
+        if (!endsOnlyTerm(error)) throw error;
         // The client itself refuses a request beyond its `maxPending`.
         if (error.code === 'LOCKD_OVERLOADED') overload.onOverload(error);
       }
@@ -171,7 +171,9 @@ export class Election {
         backoffMs = end.termMs >= MAX_BACKOFF_MS ? PAUSE_MS : Math.min(2 * backoffMs || PAUSE_MS, MAX_BACKOFF_MS);
         await report(onError, end.error);
       }
-      await this.#pause(end === undefined ? PAUSE_MS : backoffMs, signal);
+      const pauseMs = end === undefined ? PAUSE_MS : backoffMs;
+      if (!shutdown.hasBegun)
+        await sleep(core.timers, pauseMs, { timer: 'referenced', signals: [signal], wakers: shutdown.beforeAbort });
       // The signal's reason may be the `LockLost` of another lock, which the check above mistakes for lost leadership.
       signal?.throwIfAborted();
       if (shutdown.hasBegun) return undefined as Value;
@@ -182,21 +184,6 @@ export class Election {
     const what = `the leader of the election ${JSON.stringify(this.name)} has thrown an error, and becomes a candidate again (set \`onError\` to handle it)`;
     warnOfError(what, error, { clock: this.#parts.core.timers.warningClock, subject: this.name });
   };
-
-  /** Ends early at `close()`, and when `signal` aborts. */
-  async #pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
-    const { core, shutdown } = this.#parts;
-    if (shutdown.hasBegun || signal?.aborted === true) return;
-    const over = new Deferred<void>();
-    const relay = { onAbort: () => over.resolve() };
-    const cancel = core.timers.lastingAlarmIn(ms, relay.onAbort, true);
-    shutdown.beforeAbort.add(relay.onAbort);
-    if (signal !== undefined) onAbort(signal, relay);
-    await over.promise;
-    cancel();
-    shutdown.beforeAbort.delete(relay.onAbort);
-    offAbort(signal, relay);
-  }
 
   /** Runs one term. Rejects as `runTerm` does. */
   async #lead<Value>(

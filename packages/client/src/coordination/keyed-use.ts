@@ -14,7 +14,7 @@ import { countAsHandled } from '../errors/deferred.ts';
 import { LockdError } from '../errors/errors.ts';
 import { idempotencyKeyOf } from '../jobs/idempotency-key.ts';
 import type { Hold } from '../locks/hold.ts';
-import type { KeyedGrant } from '../protocol/index.ts';
+import { type KeyedGrant, useNameOf } from '../protocol/index.ts';
 
 /** After an outage, this lets the release by a user that has finished arrive before the next user starts. */
 const USE_DELAY_MS = 5000;
@@ -36,7 +36,7 @@ export async function useKeyed<Value>(
   const ownNames = wireNames.map((each) => names.own(each));
   const shownName = ownNames[0] as string;
   const idempotencyKey = idempotencyKeyOf(JSON.stringify(wireNames), key);
-  const name = `${shownName}/use/${idempotencyKey}`;
+  const name = useNameOf(shownName, idempotencyKey);
   checkName(`${core.prefix}${name}`, 'the name of a keyed lock, with 41 bytes that `keyed.withLock` adds,');
   const request = { wait: options?.wait, signal: options?.signal, lockDelay: `${USE_DELAY_MS}ms` } as const;
   // A confirmation would take a commit, only to spare the delay after a grant that never arrived.

@@ -4,6 +4,7 @@ import type { ClientParts } from '../api/acquiring.ts';
 import { HeldLock, type LockBody } from '../api/held-lock.ts';
 import { causesOf } from '../errors/deferred.ts';
 import { isOfClose, LockdError, type LockLost, lossAmongCauses } from '../errors/errors.ts';
+import { isTransient } from '../errors/transient.ts';
 import type { Hold } from '../locks/hold.ts';
 
 /** After an error of a term's function, the delay doubles up to this. A term of this length resets it. */
@@ -47,8 +48,8 @@ export async function runTerm<Value>(
     // The fence can notice a steal before this client does. The response to the release has settled that by now.
     const loss = hold?.loss() ?? hold?.lossWhileHeld;
     const error = loss !== undefined && isStaleTokenOf(loss, thrown) ? loss : thrown;
-    const isOfLoss = (loss ?? hold?.reassignment) !== undefined && isTransient(error);
-    const isOfClosing = shutdown.hasBegun && (isOfClose(error) || isTransient(error));
+    const isOfLoss = (loss ?? hold?.reassignment) !== undefined && endsOnlyTerm(error);
+    const isOfClosing = shutdown.hasBegun && (isOfClose(error) || endsOnlyTerm(error));
     const isOfSignal = signal?.aborted === true && causesOf(failure?.error).includes(signal.reason);
     if (failure === undefined || isOfLoss || isOfClosing) throw error;
     if (isOfSignal) throw signal.reason;
@@ -57,8 +58,8 @@ export async function runTerm<Value>(
 }
 
 /** Whether the error means a lost term or a transient failure, after which a candidate tries again. */
-export function isTransient(error: unknown): error is LockdError {
-  return error instanceof LockdError && (error.retryable || error.code === 'LOCKD_LOST');
+export function endsOnlyTerm(error: unknown): error is LockdError {
+  return isTransient(error, 'overload', 'loss');
 }
 
 /** Whether `error`, or one of its causes, is the `StaleToken` of the grant that was lost. */

@@ -1,6 +1,8 @@
 import type { ClientCore } from '../core/client-core.ts';
 import { countAsHandled } from '../errors/deferred.ts';
 import { LockdError } from '../errors/errors.ts';
+import { isTransient } from '../errors/transient.ts';
+import { sleep } from '../time/sleep.ts';
 import type { LimiterContext } from './context.ts';
 import { CountedCost } from './counted-cost.ts';
 import { PermitSet } from './permit-set.ts';
@@ -71,8 +73,7 @@ export class RateBatch {
         await this.#attempt();
       } catch (error) {
         this.#cancelSetsFrom(0);
-        const isTransient = error instanceof LockdError && error.retryable && error.code !== 'LOCKD_OVERLOADED';
-        if (isTransient && !this.#isTry && !this.#core.isClosing) await this.#sleep(RETRY_MS);
+        if (isTransient(error) && !this.#isTry && !this.#core.isClosing) await this.#sleep(RETRY_MS);
         else for (const request of this.#end()) request.reject(error);
       }
     }
@@ -201,7 +202,7 @@ export class RateBatch {
     for (const set of this.#sets.splice(at)) set?.cancel();
   }
 
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#core.timers.lastingAlarmIn(ms, resolve, false));
+  #sleep(ms: number): Promise<unknown> {
+    return sleep(this.#core.timers, ms, { timer: 'unreferenced' });
   }
 }

@@ -1,15 +1,6 @@
 /** How the locks of elections and of `spread` are marked, so that tools can tell them from other locks. */
 
-import { LIMITER_METADATA } from './limiter-marks.ts';
-
-export const ROLE_METADATA = {
-  /** On the requests of an election's candidates. The value is empty. */
-  candidate: 'lockd.election',
-  /** On the shared lock of a spread's member. The value is a `memberMark`. */
-  member: 'lockd.spread',
-  /** On the lock of a spread's item. The value is an `itemMark`. */
-  item: 'lockd.item',
-} as const;
+import { LIMITER_METADATA, ROLE_METADATA } from './stored-names.ts';
 
 const MARKS: readonly string[] = [...Object.values(ROLE_METADATA), ...Object.values(LIMITER_METADATA)];
 
@@ -39,10 +30,6 @@ export function summaryOfMark(mark: string | undefined): ListSummary | undefined
 export function listedCountOf(marks: readonly (string | undefined)[]): number | undefined {
   const lists = marks.flatMap((mark) => summaryOfMark(mark) ?? []);
   return (lists.findLast(({ digest }) => digest !== undefined) ?? lists.at(-1))?.count;
-}
-
-export function itemNameOf(spread: string, id: string): string {
-  return `${spread}/${id}`;
 }
 
 /** Counts the segments of the ID. Unlike its length, that number stays the same when a name is escaped. */

@@ -2,6 +2,7 @@ import type { RedisPort } from '../api/redis-port.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { invalid, LockdError, noQuorumError } from '../errors/errors.ts';
 import { throwUncertain, uncertain } from '../errors/outcome.ts';
+import { isTransient } from '../errors/transient.ts';
 import { LIMITS, withGrace } from '../protocol/index.ts';
 import type { Grant } from './grants.ts';
 import type { OldRedis, RedisKeys } from './old-redis.ts';
@@ -132,8 +133,7 @@ export class Extender {
       } catch (thrown) {
         mayHaveApplied ||= thrown instanceof LockdError && thrown.outcome !== 'not-applied';
         const error = mayHaveApplied ? uncertain(thrown) : thrown;
-        const isTransient = error instanceof LockdError && error.retryable && !this.#port.isClosing;
-        if (!isTransient || restMs() <= RETRY_MS) throw error;
+        if (!isTransient(error, 'overload') || this.#port.isClosing || restMs() <= RETRY_MS) throw error;
         await this.#port.pause(RETRY_MS);
         // Check the deadline again, because the event loop may have been blocked during the pause.
         if (restMs() <= 0) throw error;

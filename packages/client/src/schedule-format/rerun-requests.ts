@@ -6,7 +6,9 @@
  * - On `PREFIXlockd:rerun-requests`: `[NAME, TICK, ID, TIME, isForced]`. NAME lacks the prefix.
  * - In the latch `NAME/lockd:rerun/ID`, for each change: `[STATE, TIME, CRASHES, RUN, ERROR_NAME, ERROR_CODE]`.
  */
+
 import type { NameInfo } from '../protocol/messages.ts';
+import { boardNameOf } from '../protocol/stored-names.ts';
 import { RETIRED_KEEP_MS } from './schedule-notes.ts';
 import { errorOf, fieldsOf, isTime, type StoredError } from './unfinished-ticks.ts';
 
@@ -37,11 +39,7 @@ export interface RerunProgress {
 /** `nameLength` is that of the schedule's `exists` note, and `schedule` its name with any prefix. */
 export function boardOf(schedule: string, nameLength: number): { readonly board: string; readonly name: string } {
   const at = Math.max(0, schedule.length - nameLength);
-  return { board: `${schedule.slice(0, at)}lockd:rerun-requests`, name: schedule.slice(at) };
-}
-
-export function progressNameOf(schedule: string, id: number): string {
-  return `${schedule}/lockd:rerun/${id}`;
+  return { board: boardNameOf(schedule.slice(0, at)), name: schedule.slice(at) };
 }
 
 export function requestKey({ name, tick, id, at, isForced }: RerunRequest): string {
@@ -64,9 +62,12 @@ export function progressKey({ state, at, crashCount, error }: RerunProgress, run
   return JSON.stringify([state, at, crashCount, run, ...(error ? [error.name, error.code] : [])]);
 }
 
-/** A request that has not changed for `RERUN_PATIENCE_MS` before `nowMs` has expired, even if nobody has written that. */
-export function progressOf(request: RerunRequest, { latch }: Pick<NameInfo, 'latch'>, nowMs: number): RerunProgress {
-  const changes = (latch?.keys ?? []).flatMap((key): RerunProgress[] => {
+/**
+ * `keys` are those of the request's latch, newest first. A request that has not changed for `RERUN_PATIENCE_MS` before
+ * `nowMs` has expired, even if nobody has written that.
+ */
+export function progressOf(request: RerunRequest, keys: readonly string[], nowMs: number): RerunProgress {
+  const changes = keys.flatMap((key): RerunProgress[] => {
     const [given, at, crashCount, , name, code] = fieldsOf(key);
     const state = [...OPEN, ...ENDS].find((each) => each === given);
     if (state === undefined || !isTime(at)) return [];

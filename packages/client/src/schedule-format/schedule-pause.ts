@@ -1,6 +1,8 @@
-/** Reads a schedule's pause from the state of its lock. */
+/** Reads a schedule's pause from the state of its lock, and its resumes from the keys of `NAME/lockd:resumed`. */
+
 import type { CompletionInfo, NameInfo } from '../protocol/messages.ts';
-import { HOLD_METADATA, notesOf, type PausedNote } from './schedule-notes.ts';
+import { HOLD_METADATA } from '../protocol/stored-names.ts';
+import { notesOf, type PausedNote } from './schedule-notes.ts';
 import { isFreshStart, MAX_SKEW_MS } from './schedule-records.ts';
 
 /** Returns the note of the latest pause, unless the schedule has started a new tick, or was forgotten, since. */
@@ -27,4 +29,17 @@ export function pauseOf(
   const reservedUntil = Math.min(limit, Math.round(nowMs + (reservation?.restMs ?? 0)));
   const pausedUntil = until > nowMs && ended === undefined ? until : reservedUntil;
   return { pausedUntil, pausedBy: metadata['by'] ?? '' };
+}
+
+/** The planned end tells a pause from earlier ones. */
+const resumeKeyStartOf = ({ until }: PausedNote): string => `until=${until} resumed=`;
+
+export function resumeKey(paused: PausedNote, nowMs: number): string {
+  return `${resumeKeyStartOf(paused)}${nowMs}`;
+}
+
+/** Returns the time of the latest resume of this pause, if there was one. `keys` are newest first. */
+export function resumeTimeOf(keys: readonly string[], paused: PausedNote): number | undefined {
+  const start = resumeKeyStartOf(paused);
+  return Number(keys.find((key) => key.startsWith(start))?.slice(start.length)) || undefined;
 }

@@ -152,7 +152,7 @@ export function decisiveTicks(ticks: readonly TickInfo[], nowMs: number): TickIn
 }
 
 /** Returns the tick that is running, or that the next holder of the lock resumes. */
-export function unfinishedTick(ticks: readonly TickInfo[], nowMs: number): TickInfo | undefined {
+export function tickInProgress(ticks: readonly TickInfo[], nowMs: number): TickInfo | undefined {
   const [newest] = decisiveTicks(ticks, nowMs);
   return newest?.state === 'started' || newest?.state === 'interrupted' ? newest : undefined;
 }

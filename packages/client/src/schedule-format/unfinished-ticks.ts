@@ -8,8 +8,9 @@
  * - `["run", RUN, NEXT, UNTIL, hasSteps, NAME, CODE, [STEP_IDS]]`: a run has failed. RUN is its fencing token. STEP_IDS
  *   identify the steps that the tick has reached up to its first failed one, with their keys, in order.
  * - `["replaced", KEY_ID]`: a later tick has run the step with the same `key`, and its list had the stored IDS.
- * - `["sealed", RUN]`: a later tick has found this one without a success, after which only a rerun can finish it. Before,
- *   the `runNow()` of a release without these latches could have. Each failed rerun repeats it, so that a read finds it.
+ * - `["sealed", RUN]`: a later tick has found no success of this one. Without this key, the tick may have succeeded
+ *   unnoticed, because some stored successes of `runNow()` have no latch `made-up`. Each failed rerun repeats the key, so
+ *   that it stays among those that a read returns.
  *
  * `NAME/lockd:made-up/TICK` exists once the tick has succeeded after all. The key of `NAME/lockd:first-tick/KEY_ID` is the
  * first tick that has run a step with that `key`.
@@ -17,7 +18,6 @@
 // oxlint-disable no-restricted-globals -- `Date` only converts times here, and never reads the clock.
 import { canonicalName, nameProblem } from '../protocol/names.ts';
 
-export const STEP_ID_LENGTH = 8;
 /** More would not fit into a key. A part of the steps would make the others look new, so none is stored then. */
 const MAX_STEP_IDS = 30;
 
@@ -55,19 +55,32 @@ export interface UnfinishedTick extends FailedRun {
   readonly items: readonly FailedItems[];
   /** Whether later ticks have taken all its failed steps over. */
   readonly isReplaced: boolean;
+  /** The steps that the tick has reached, as `shortStepIdOf` returns them. */
+  readonly stepIds: readonly string[];
+  /** Equal to `until` if a run has stored a step. Otherwise, as after a crash, `until` is only an estimate. */
+  readonly recordsEnd: number | undefined;
 }
 
-export function unfinishedNameOf(schedule: string, tick: number): string {
-  return `${schedule}/lockd:unfinished/${new Date(tick).toISOString()}`;
+/** The KEY_ID of a step. `stepId` is the hash of its name and `key`. */
+export function keyIdOf(stepId: string): string {
+  return stepId.slice(-12);
 }
 
-export function madeUpNameOf(schedule: string, tick: number): string {
-  return `${schedule}/lockd:made-up/${new Date(tick).toISOString()}`;
+/** The form of that hash in STEP_IDS. */
+export function shortStepIdOf(stepId: string): string {
+  return stepId.slice(-8);
 }
 
-export function firstTickNameOf(schedule: string, keyId: string): string {
-  return `${schedule}/lockd:first-tick/${keyId}`;
+export function firstTickKey(tick: number): string {
+  return String(tick);
 }
+
+/** Returns the earliest tick in the keys of `NAME/lockd:first-tick/KEY_ID`. Infinite if they have none. */
+export function firstTickIn(keys: readonly string[]): number {
+  return Math.min(...keys.map(Number).filter(Number.isSafeInteger));
+}
+
+export const MADE_UP_KEY = 'succeeded';
 
 export function sealedKey(run: number): string {
   return JSON.stringify(['sealed', run]);
@@ -94,21 +107,6 @@ export function runKey(run: number, { next, until, hasSteps, error }: FailedRun,
   return JSON.stringify(['run', run, next, until, hasSteps, error.name, error.code, stored]);
 }
 
-/** Returns the steps that the latest failed run has stored. `keys` are those of the latch, newest first. */
-export function stepIdsOf(keys: readonly string[]): readonly string[] {
-  const ids = keys.map(fieldsOf).find(([type]) => type === 'run')?.[7];
-  return Array.isArray(ids) ? ids.flatMap((id) => textOf(id) ?? []) : [];
-}
-
-/**
- * Returns when the records of the tick's finished items begin to expire. That is unknown, and the result undefined, if no
- * failed run has stored a step, as after a crash.
- */
-export function recordsEndOf(keys: readonly string[]): number | undefined {
-  const hasStep = stepIdsOf(keys).length > 0 || keys.some((key) => fieldsOf(key)[0] === 'items');
-  return hasStep ? unfinishedTickOf(keys)?.until : undefined;
-}
-
 export function replacedKey(keyId: string): string {
   return JSON.stringify(['replaced', keyId]);
 }
@@ -117,13 +115,16 @@ export function replacedKey(keyId: string): string {
 export function unfinishedTickOf(keys: readonly string[]): UnfinishedTick | undefined {
   const rows = keys.map(fieldsOf);
   const runs = rows.filter(([type, , next, until]) => type === 'run' && isTime(next) && isTime(until));
-  const [, , next, until, , name, code] = runs[0] ?? [];
+  const [, , next, until, , name, code, storedIds] = runs[0] ?? [];
   if (!isTime(next) || !isTime(until)) return undefined;
   const withSteps = runs.find(([, , , , hasSteps]) => hasSteps === true)?.[1];
   const all = rows.flatMap(([type, run, ...fields]) => (type === 'items' && run === withSteps ? itemsOf(fields) : []));
   const items = all.filter(({ keyId }) => keyId === null || !keys.includes(replacedKey(keyId))).toReversed();
   const isReplaced = all.length > 0 && items.length === 0;
-  return { next, until, hasSteps: withSteps !== undefined, error: errorOf(name, code), items, isReplaced };
+  const stepIds = Array.isArray(storedIds) ? textsOf(storedIds) : [];
+  const recordsEnd = stepIds.length > 0 || rows.some(([type]) => type === 'items') ? until : undefined;
+  const error = errorOf(name, code);
+  return { next, until, hasSteps: withSteps !== undefined, error, items, isReplaced, stepIds, recordsEnd };
 }
 
 /** Whether operators should hear of the tick, unless it was made up. */
@@ -134,9 +135,7 @@ export function isOpen(tick: UnfinishedTick | undefined, nowMs: number): tick is
 function itemsOf([step, keyId, isIncomplete, isPermanent, name, code, count, ids]: readonly unknown[]): FailedItems[] {
   if (typeof step !== 'string' || typeof count !== 'number' || !Array.isArray(ids)) return [];
   const flags = { isIncomplete: isIncomplete === true, isPermanent: isPermanent === true };
-  return [
-    { step, keyId: textOf(keyId), ...flags, ...errorOf(name, code), count, ids: ids.flatMap((id) => textOf(id) ?? []) },
-  ];
+  return [{ step, keyId: textOf(keyId), ...flags, ...errorOf(name, code), count, ids: textsOf(ids) }];
 }
 
 /** Any client with the right to use a name can write to it, so a key may be anything. */
@@ -155,6 +154,10 @@ export function isTime(value: unknown): value is number {
 
 export function errorOf(name: unknown, code: unknown): StoredError {
   return { name: textOf(name), code: textOf(code) };
+}
+
+function textsOf(values: readonly unknown[]): string[] {
+  return values.filter((value) => typeof value === 'string');
 }
 
 function textOf(value: unknown): string | null {

@@ -97,7 +97,7 @@ async function readRequests(info: NameInfo, reader: Reader, nowMs: number): Prom
   const read = async (request: (typeof requests)[number]): Promise<PendingRerun[]> => {
     const progress = progressOf(
       request,
-      (await ifReadable(progressNameOf(info.name, request.id), reader)) ?? {},
+      (await latchOf(progressNameOf(info.name, request.id), reader))?.keys ?? [],
       nowMs,
     );
     return hasEnded(progress) ? [] : [{ scheduledAt: request.tick, requestedAt: request.at, state: progress.state }];

@@ -2,6 +2,7 @@ import {
   type CompletionInfo,
   type HolderInfo,
   type LatchWaiterInfo,
+  LIMITS,
   type NameInfo,
   type RequestState,
   type ReservationInfo,
@@ -29,8 +30,8 @@ const SHOWN = 1000;
 const SHOWN_IN_LIST = 20;
 /** Maximum number of reservations that are returned per lock. */
 const RESERVATIONS_SHOWN = 20;
-/** Maximum number of job completion records, latch keys and latch waiters that are returned. */
-const KEYS_SHOWN = 20;
+/** Maximum number of a latch's waiters that are returned. */
+const LATCH_WAITERS_SHOWN = 20;
 /** Maximum number of failed runs of a scheduled job that are returned, and of records for each run. */
 const FAILURES_SHOWN = 5;
 const RECORDS_OF_FAILURE = 6;
@@ -123,7 +124,7 @@ export function inspectJobs(state: TableState, name: string, wallMs: number, wor
     ...(latch && {
       latch: {
         counted: keys.length,
-        keys: keys.slice(-KEYS_SHOWN).toReversed(),
+        keys: keys.slice(-LIMITS.maxKeysPerRead).toReversed(),
         restMs: restOfCompletion(state, latch),
       },
     }),
@@ -138,7 +139,7 @@ export function latestCompletions(
   state: TableState,
   name: string,
   wallMs: number,
-  limit: number = KEYS_SHOWN,
+  limit: number = LIMITS.maxKeysPerRead,
 ): CompletionInfo[] {
   const list = state.completionsByName.get(name);
   const shown = new Set<Completion>();
@@ -187,7 +188,10 @@ function latchWaitersOf(state: TableState, name: string, wallMs: number, work: R
       ...shownIdentity(waiter, room),
       ...shownSince(state, order, room),
     };
-    if (latchWaiters.push({ session: session.id, handle, count: extra?.limit ?? 0, ...details }) === KEYS_SHOWN) break;
+    if (
+      latchWaiters.push({ session: session.id, handle, count: extra?.limit ?? 0, ...details }) === LATCH_WAITERS_SHOWN
+    )
+      break;
   }
   charge(room);
   return { latchWaiters, latchWaiterCount: waiters.size };

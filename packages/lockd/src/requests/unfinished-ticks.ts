@@ -1,4 +1,4 @@
-import { originalName } from '@lockd/client/protocol';
+import { LIMITS, originalName } from '@lockd/client/protocol';
 import {
   isOpen,
   madeUpNameOf,
@@ -10,8 +10,6 @@ import type { LockTable } from '../lock-table/lock-table.ts';
 
 /** Records last about this many ticks. */
 const MAX_TICKS = 100;
-/** As in an `inspect`, so that `lockd why` agrees. */
-const KEYS_READ = 20;
 
 /** Finds the failed ticks that a rerun can still finish. */
 export class UnfinishedTicks {
@@ -39,7 +37,9 @@ export class UnfinishedTicks {
     if (keys === undefined) return undefined;
     let cached = this.#cache.get(keys);
     if (cached?.size !== keys.size) {
-      cached = { size: keys.size, tick: unfinishedTickOf([...keys].slice(-KEYS_READ).toReversed().map(originalName)) };
+      // The same keys as in an `inspect`, so that `lockd why` agrees.
+      const latest = [...keys].slice(-LIMITS.maxKeysPerRead).toReversed();
+      cached = { size: keys.size, tick: unfinishedTickOf(latest.map(originalName)) };
       this.#cache.set(keys, cached);
     }
     return cached.tick;

@@ -1,7 +1,7 @@
 import type { ClientParts } from '../../api/acquiring.ts';
-import { LockdError } from '../../errors/errors.ts';
+import { isTransient } from '../../errors/transient.ts';
 import type { NameInfo } from '../../protocol/index.ts';
-import { isTransient } from '../term.ts';
+import { sleep } from '../../time/sleep.ts';
 import type { SpreadId } from './spread-options.ts';
 
 /** The parts of the client that a spread uses. */
@@ -27,12 +27,16 @@ const OUTAGE_PAUSE_MS = 1000;
 
 /** Whether the error is a busy lock, or the effect of an outage, which the client reports by itself. */
 export function isRoutine(error: unknown): boolean {
-  if (!(error instanceof LockdError) || error.code === 'LOCKD_OVERLOADED') return false;
-  return error.code === 'LOCKD_OUTCOME_UNKNOWN' || isTransient(error);
+  return isTransient(error, 'loss', 'unknownOutcome');
 }
 
 /** Reports the failure of one of the spread's own requests, if it needs that. Returns the pause before the next one. */
 export function pauseAfter(error: unknown, context: SpreadContext): number {
   if (!context.stopped.aborted && !isRoutine(error)) context.report(error);
-  return isTransient(error) || isRoutine(error) ? OUTAGE_PAUSE_MS : REFUSED_PAUSE_MS;
+  return isTransient(error, 'overload') || isRoutine(error) ? OUTAGE_PAUSE_MS : REFUSED_PAUSE_MS;
+}
+
+/** A pause of one of the spread's loops. It ends early when the spread stops, or when `wakers` are called. */
+export function pause({ core, stopped }: SpreadContext, ms: number, wakers?: Set<() => void>): Promise<unknown> {
+  return sleep(core.timers, ms, { timer: 'referenced', signals: [stopped], wakers });
 }

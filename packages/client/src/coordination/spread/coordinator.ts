@@ -1,14 +1,13 @@
 import { itemNameOf, type ListSummary, type NameInfo } from '../../protocol/index.ts';
 import type { Duration } from '../../settings/durations.ts';
 import type { Candidacy } from './candidacy.ts';
-import { pauseAfter, type SpreadContext } from './context.ts';
+import { pause, pauseAfter, type SpreadContext } from './context.ts';
 import { ItemReader } from './item-reader.ts';
 import { type Items, isSameList } from './items.ts';
 import { type MemberNews, Membership } from './membership.ts';
 import { Pace } from './pace.ts';
 import { planOf } from './plan.ts';
 import { Share, UNCLAIMED_MS } from './share.ts';
-import { Sleeper } from './sleeper.ts';
 import type { SpreadBody, SpreadId } from './spread-options.ts';
 
 /** The pause before this member requests an item again whose term was lost, as in an election. */
@@ -29,17 +28,17 @@ export class Coordinator<Id extends SpreadId> {
   readonly #context: SpreadContext<Id>;
   readonly #share: Share<Id>;
   readonly #reader: ItemReader<Id> | undefined;
-  readonly #sleeper: Sleeper;
+  /** Ends the wait for something to do. */
+  readonly #wakers = new Set<() => void>();
   readonly #pace = new Pace();
   /** Both are set by the first list. Without one, this client could take no item, and so is no member. */
   #items: Items<Id> | undefined;
   #membership: Membership | undefined;
-  /** The member whose different list has made the reader doubt its own. */
+  /** The member whose announced list differs from that of this member, which therefore calls `items` again. */
   #contradictor: number | undefined;
 
   constructor(context: SpreadContext<Id>, { items, everyMs, lease, body }: SpreadSettings<Id>) {
     this.#context = context;
-    this.#sleeper = new Sleeper(context.core.timers, context.stopped);
     this.#share = new Share({
       context,
       body,
@@ -119,13 +118,13 @@ export class Coordinator<Id extends SpreadId> {
     else if (isUrgent) this.#pace.surveyAt(this.#nowMs + UNCLAIMED_MS);
     // The new list usually arrives earlier, and starts a survey too.
     if (isAnnounced) this.#pace.surveyAt(this.#nowMs + (this.#isOutdated ? UNCLAIMED_MS : 0));
-    this.#sleeper.wake();
+    for (const wake of this.#wakers) wake();
   }
 
   #surveyIn(ms: number): void {
     const dueMs = this.#pace.dueMs;
     this.#pace.surveyAt(this.#nowMs + ms);
-    if (this.#pace.dueMs < dueMs) this.#sleeper.wake();
+    if (this.#pace.dueMs < dueMs) for (const wake of this.#wakers) wake();
   }
 
   async #surveyWhenDue(): Promise<void> {
@@ -135,13 +134,13 @@ export class Coordinator<Id extends SpreadId> {
       // The news of joining again starts a survey.
       const restMs = this.#membership?.self === undefined ? Number.POSITIVE_INFINITY : this.#pace.dueMs - startMs;
       if (restMs > 0) {
-        await this.#sleeper.doze(restMs);
+        await pause(this.#context, restMs, this.#wakers);
         continue;
       }
       this.#pace.began();
       const locks = await context.list(itemNameOf(context.name, ''), context.stopped).catch(async (error: unknown) => {
         this.#pace.surveyAtOnce();
-        await this.#sleeper.sleep(pauseAfter(error, context));
+        await pause(this.#context, pauseAfter(error, context));
       });
       if (locks !== undefined && !context.stopped.aborted) this.#act(locks, startMs);
     }

@@ -1,7 +1,6 @@
 import { invalid } from '../../errors/errors.ts';
-import type { SpreadContext } from './context.ts';
+import { pause, type SpreadContext } from './context.ts';
 import { type Items, itemsOf } from './items.ts';
-import { Sleeper } from './sleeper.ts';
 import type { SpreadId } from './spread-options.ts';
 
 /** `items` counts as failed if no call has settled for this long. */
@@ -47,10 +46,9 @@ export class ItemReader<Id extends SpreadId> {
   }
 
   async #readRegularly(everyMs: number): Promise<void> {
-    const { core, stopped } = this.#context;
-    const sleeper = new Sleeper(core.timers, stopped);
+    const { stopped } = this.#context;
     // The function may refer to the result of `spread()`.
-    for (await Promise.resolve(); !stopped.aborted; await sleeper.sleep(everyMs)) void this.#call(false);
+    for (await Promise.resolve(); !stopped.aborted; await pause(this.#context, everyMs)) void this.#call(false);
   }
 
   async #call(isPrompted: boolean): Promise<void> {

@@ -8,8 +8,7 @@ import {
   ROLE_METADATA,
   summaryOfMark,
 } from '../../protocol/index.ts';
-import { pauseAfter, type SpreadContext } from './context.ts';
-import { Sleeper } from './sleeper.ts';
+import { pause, pauseAfter, type SpreadContext } from './context.ts';
 
 /** Each announcement makes all other members list the items. */
 const ANNOUNCEMENT_GAP_MS = 1000;
@@ -33,7 +32,8 @@ export interface MembershipOwner {
 export class Membership {
   readonly #context: SpreadContext;
   readonly #owner: MembershipOwner;
-  readonly #sleeper: Sleeper;
+  /** Ends the wait for something to do. */
+  readonly #wakers = new Set<() => void>();
   #members: readonly number[] = [];
   #holders: ReadonlySet<string> = new Set();
   #isDue = true;
@@ -43,7 +43,6 @@ export class Membership {
   constructor(context: SpreadContext, owner: MembershipOwner) {
     this.#context = context;
     this.#owner = owner;
-    this.#sleeper = new Sleeper(context.core.timers, context.stopped);
     this.left = this.#hold();
     void this.#watch();
   }
@@ -65,7 +64,7 @@ export class Membership {
    */
   announce(): void {
     this.#isDue = true;
-    this.#sleeper.wake();
+    for (const wake of this.#wakers) wake();
   }
 
   async #hold(): Promise<void> {
@@ -73,7 +72,7 @@ export class Membership {
     let lock: HeldLock | undefined;
     while (!stopped.aborted) {
       if (!this.#isDue) {
-        await this.#sleeper.doze(Number.POSITIVE_INFINITY);
+        await pause(this.#context, Number.POSITIVE_INFINITY, this.#wakers);
         continue;
       }
       this.#isDue = false;
@@ -83,10 +82,10 @@ export class Membership {
         HeldLock.holdOf(lock).whenLost(() => this.announce());
         this.#isDue ||= !lock.held;
         if (earlier !== undefined) void HeldLock.dispose(earlier);
-        await this.#sleeper.sleep(ANNOUNCEMENT_GAP_MS);
+        await pause(this.#context, ANNOUNCEMENT_GAP_MS);
       } catch (error) {
         this.#isDue = true;
-        await this.#sleeper.sleep(pauseAfter(error, this.#context));
+        await pause(this.#context, pauseAfter(error, this.#context));
       }
     }
     if (lock !== undefined) await HeldLock.dispose(lock);
@@ -103,15 +102,14 @@ export class Membership {
 
   async #watch(): Promise<void> {
     const context = this.#context;
-    const { core, name, stopped } = context;
-    const sleeper = new Sleeper(core.timers, stopped);
+    const { name, stopped } = context;
     while (!stopped.aborted) {
       try {
         for await (const { holders } of context.watch(name, stopped))
           this.#update(holders.filter(({ mode }) => mode === 'shared'));
         return;
       } catch (error) {
-        await sleeper.sleep(pauseAfter(error, context));
+        await pause(this.#context, pauseAfter(error, context));
       }
     }
   }

@@ -6,6 +6,7 @@ import type { EachOptions } from '../../api/options/each-options.ts';
 import { checkJobKey, checkKeep } from '../../api/options/lock-options.ts';
 import { checkNames, type Kinds } from '../../api/options/option-names.ts';
 import { invalid } from '../../errors/errors.ts';
+import { idempotencyKeyOf } from '../idempotency-key.ts';
 import type { List } from './lists.ts';
 import { Retry } from './retry.ts';
 
@@ -13,6 +14,8 @@ const EACH: Kinds<EachOptions<unknown>> = { id: 'any', concurrency: 'any', key: 
 
 export interface EachSettings {
   readonly step: string;
+  /** Identifies the step by its name and `key`. */
+  readonly stepId: string;
   readonly items: List;
   readonly id: (item: unknown) => unknown;
   readonly concurrency: number;
@@ -48,7 +51,8 @@ export function eachSettingsOf([step, items, options, body]: readonly unknown[])
   }
   const keepMs = keep === undefined ? undefined : checkKeep(keep);
   const retry = rule === undefined ? undefined : new Retry(rule);
-  return { step, items, id, concurrency, key, keepMs, retry, body: body as EachSettings['body'] };
+  const stepId = idempotencyKeyOf(step, key ?? '');
+  return { step, stepId, items, id, concurrency, key, keepMs, retry, body: body as EachSettings['body'] };
 }
 
 function checkItems(items: unknown): asserts items is List {

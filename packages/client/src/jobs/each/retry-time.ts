@@ -1,5 +1,6 @@
 import type { ClientParts } from '../../api/acquiring.ts';
 import type { Hold } from '../../locks/hold.ts';
+import { sleep } from '../../time/sleep.ts';
 import type { TickTimes } from '../../time/tick-times.ts';
 
 type Parts = Pick<ClientParts, 'core' | 'shutdown'> & {
@@ -40,20 +41,9 @@ export class RetryTime {
   /** Resolves with true after `ms`, or with false once `close()` begins, or the tick's signal or `cancel` aborts. */
   pause(ms: number, cancel?: AbortSignal): Promise<boolean> {
     const { core, shutdown } = this.#parts;
-    const signals = [this.#hold.signal, ...(cancel ? [cancel] : [])];
-    if (shutdown.hasBegun || signals.some(({ aborted }) => aborted)) return Promise.resolve(false);
-    return new Promise((resolve) => {
-      const end = (isOver: boolean): void => {
-        cancelTimer();
-        shutdown.beforeDrain.delete(endEarly);
-        for (const signal of signals) signal.removeEventListener('abort', endEarly);
-        resolve(isOver);
-      };
-      const endEarly = (): void => end(false);
-      const cancelTimer = core.timers.lastingAlarmIn(ms, () => end(true), true);
-      shutdown.beforeDrain.add(endEarly);
-      for (const signal of signals) signal.addEventListener('abort', endEarly);
-    });
+    if (shutdown.hasBegun) return Promise.resolve(false);
+    const signals = [this.#hold.signal, cancel];
+    return sleep(core.timers, ms, { timer: 'referenced', signals, wakers: shutdown.beforeDrain });
   }
 
   /** Runs `work`, which delays first attempts, and postpones the run's `maxHold` by its time. */

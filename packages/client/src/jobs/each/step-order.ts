@@ -1,10 +1,6 @@
 import { finalError } from '../../errors/errors.ts';
-import { STEP_ID_LENGTH } from '../../schedule-format/unfinished-ticks.ts';
-import { keyIdOf } from './key-age.ts';
-
-export function stepIdOf(step: string, key: string | undefined): string {
-  return keyIdOf(step, key ?? '').slice(-STEP_ID_LENGTH);
-}
+import { shortStepIdOf } from '../../schedule-format/unfinished-ticks.ts';
+import type { EachSettings } from './each-arguments.ts';
 
 /**
  * The steps that a tick has reached, in order. Under another name or `key`, a step would find no records, and repeat
@@ -28,8 +24,8 @@ export class StepOrder {
    * Throws LOCKD_CONFLICT if the step must not begin. A step that follows a failed one is not noted, because a rerun may
    * reach it later or never, as that of a `finally` or `catch` block.
    */
-  reach(step: string, key: string | undefined, followsFailure: boolean): void {
-    const id = stepIdOf(step, key);
+  reach({ step, stepId, key }: EachSettings, followsFailure: boolean): void {
+    const id = shortStepIdOf(stepId);
     if (id === this.#awaited) this.#awaited = undefined;
     if (this.#awaited !== undefined && !this.#ids.has(id)) throw newStepError(step, key);
     if (!followsFailure) this.#ids.add(id);

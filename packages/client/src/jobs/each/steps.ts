@@ -138,8 +138,8 @@ export class Steps {
     }
     const { schedule, tick } = this.#run;
     const settings = eachSettingsOf(args);
-    this.order.reach(settings.step, settings.key, this.#book.hasHadFailure);
-    const [book, id] = [this.#book, JSON.stringify([settings.step, settings.key])];
+    this.order.reach(settings, this.#book.hasHadFailure);
+    const [book, id] = [this.#book, settings.stepId];
     // The records of an earlier call may have expired by now.
     const run = book.hasFailed(id) ? { ...this.#run, isRepeat: true } : this.#run;
     const onSpent = schedule.retry && ((key: string, spent: FinalFailure): void => void this.#spent.set(key, spent));

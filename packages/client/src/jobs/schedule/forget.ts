@@ -1,7 +1,7 @@
 import { LOCK } from '../../api/results.ts';
 import { LockdError } from '../../errors/errors.ts';
-import { LIMITS } from '../../protocol/index.ts';
-import { HOLD_METADATA, noteKey } from '../../schedule-format/schedule-notes.ts';
+import { HOLD_METADATA, LIMITS } from '../../protocol/index.ts';
+import { noteKey } from '../../schedule-format/schedule-notes.ts';
 import { pauseOf } from '../../schedule-format/schedule-pause.ts';
 import { lookUp } from './lookup.ts';
 import { historyOf } from './plan.ts';

@@ -10,11 +10,12 @@ import { checkWait } from '../../api/options/lock-options.ts';
 import { LOCK } from '../../api/results.ts';
 import { finalError, invalid, LockdError, ofLock } from '../../errors/errors.ts';
 import { throwUncertain, uncertain } from '../../errors/outcome.ts';
-import { LIMITS, type NameInfo } from '../../protocol/index.ts';
-import { HOLD_METADATA, noteKey, notesOf, RETIRED_KEEP_MS } from '../../schedule-format/schedule-notes.ts';
+import { HOLD_METADATA, LIMITS, type NameInfo } from '../../protocol/index.ts';
+import { noteKey, notesOf, RETIRED_KEEP_MS } from '../../schedule-format/schedule-notes.ts';
 import { pauseOf } from '../../schedule-format/schedule-pause.ts';
-import { decisiveTicks, tickTimeOf, unfinishedTick } from '../../schedule-format/schedule-records.ts';
+import { decisiveTicks, tickInProgress, tickTimeOf } from '../../schedule-format/schedule-records.ts';
 import { dateOf } from '../../time/clock.ts';
+import { sleep } from '../../time/sleep.ts';
 import { lookUp } from './lookup.ts';
 import { endOf, historyOf, listedForMs, MINUTE_MS } from './plan.ts';
 import { markResume } from './resume-mark.ts';
@@ -107,7 +108,7 @@ function refuseIfPaused({ core }: ScheduleParts, info: NameInfo): void {
 /** Rejects if another pause begins. The caller's request would otherwise pause the job again when that one ends. */
 async function refuseRivals(parts: ScheduleParts, name: string, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
-    await sleep(parts, signal);
+    await sleep(parts.core.timers, POLL_MS, { timer: 'referenced', signals: [signal] });
     // The request for the lock reports an outage.
     const info = await parts.inspect(name, { signal }).catch(() => undefined);
     if (info !== undefined) refuseIfPaused(parts, info);
@@ -118,7 +119,7 @@ async function refuseRivals(parts: ScheduleParts, name: string, signal: AbortSig
 async function renewRecords(parts: ScheduleParts, lock: HeldLock, info: NameInfo, keepMs: number): Promise<void> {
   const { ticks, exists } = historyOf(info);
   const nowMs = parts.core.timers.now().wallMs;
-  const unfinished = unfinishedTick(ticks, nowMs);
+  const unfinished = tickInProgress(ticks, nowMs);
   // One after the other, because records of one log entry lose their order in a snapshot.
   for (const { key, restMs } of info.completions?.toReversed() ?? [])
     if (unfinished !== undefined && tickTimeOf(key) === unfinished.scheduledAt)
@@ -154,7 +155,7 @@ export async function resume(
       const message = `the client that pauses ${JSON.stringify(name)} still holds its lock: try again, or set a longer \`wait\``;
       throw ofLock(name, new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: true, outcome: 'not-applied' }));
     }
-    await sleep(parts, signal);
+    await sleep(parts.core.timers, POLL_MS, { timer: 'referenced', signals: [signal] });
     info = await inspect(name, { signal, timeout: Math.min(timeoutMs(), LIMITS.maxDurationMs) });
   }
   if (!isPaused()) return false;
@@ -173,7 +174,7 @@ export async function resume(
     markResume(parts, name, paused, { signal: waiting.signal, timeoutMs: timeoutMs() }).catch(() => {});
   try {
     await unreserve(parts, name, info.reservations?.[0]?.token, audit, { signal, timeoutMs: timeoutMs() });
-    await Promise.race([noted, sleep(parts, waiting.signal)]);
+    await Promise.race([noted, sleep(parts.core.timers, POLL_MS, { timer: 'referenced', signals: [waiting.signal] })]);
   } finally {
     waiting.abort(null);
   }
@@ -226,18 +227,5 @@ async function write({ core }: ScheduleParts, lock: HeldLock, key: string, keepM
   lock.assertHeld();
   await core.calls.call('complete', [lock.handle, key, Math.min(keepMs, LIMITS.maxKeepMs)], {
     timeoutMs: WRITE_TIMEOUT_MS,
-  });
-}
-
-/** Resolves after `POLL_MS`, or when `signal` aborts. */
-function sleep({ core }: ScheduleParts, signal: AbortSignal | undefined): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      cancel();
-      signal?.removeEventListener('abort', end);
-      resolve();
-    };
-    const cancel = core.timers.lastingAlarmIn(POLL_MS, end, true);
-    signal?.addEventListener('abort', end);
   });
 }

@@ -14,10 +14,10 @@ import {
   decisiveTicks,
   MAX_SKEW_MS,
   type TickInfo,
+  tickInProgress,
   tickKey,
   ticksOf,
   tickTimeOf,
-  unfinishedTick,
 } from '../../schedule-format/schedule-records.ts';
 import { tickRetentionMs } from '../../schedule-format/tick-retention.ts';
 import type { TickTimes } from '../../time/tick-times.ts';
@@ -90,7 +90,7 @@ export type Decision =
 /** Returns what the holder of the schedule's lock must do, or undefined if nothing is due. */
 export function decide(situation: Situation): Decision | undefined {
   const { ticks, nowMs, times } = situation;
-  const unfinished = unfinishedTick(ticks, nowMs);
+  const unfinished = tickInProgress(ticks, nowMs);
   if (unfinished !== undefined) {
     const { scheduledAt, runs, next = times.next(scheduledAt) } = unfinished;
     const attempt = runs[0]?.attempt ?? 0;
@@ -236,7 +236,7 @@ export function gapOf(situation: Situation): Extract<ScheduleNote, { type: 'gap'
   if (superseded === undefined) return undefined;
   const { first } = superseded;
   // A run that crashes records no skipped ticks. It was in progress for as long as this instance was queued behind it.
-  const last = Math.min(superseded.last, times.latest(unfinishedTick(ticks, nowMs) === undefined ? nowMs : queuedAt));
+  const last = Math.min(superseded.last, times.latest(tickInProgress(ticks, nowMs) === undefined ? nowMs : queuedAt));
   return first <= last ? { type: 'gap', first, last } : undefined;
 }
 
@@ -353,7 +353,7 @@ export function rivalOf(situation: Situation, known: Rival | undefined): Rival |
   const { ticks, exists, nowMs, times } = situation;
   const newest = pastTicks(situation).find(({ next }) => next !== undefined);
   const tick = newest === undefined || isOfPattern(newest, situation) ? undefined : newest;
-  const isRunning = tick !== undefined && tick === unfinishedTick(ticks, nowMs);
+  const isRunning = tick !== undefined && tick === tickInProgress(ticks, nowMs);
   const note = exists?.pattern === times.text ? undefined : exists;
   const recorded = [note?.next, tick?.next].find((time) => time !== undefined && time + MAX_SKEW_MS > nowMs);
   const next = isRunning ? nowMs : (recorded ?? known?.next ?? 0);

@@ -15,8 +15,8 @@ import {
   MAX_SKEW_MS,
   type TickInfo,
   type TickRecord,
+  tickInProgress,
   tickKey,
-  unfinishedTick,
 } from '../../schedule-format/schedule-records.ts';
 import type { ReadCounts } from '../each/batch.ts';
 import {
@@ -133,7 +133,7 @@ export class Recorder {
     this.#noteExists({ next: Math.max(next, ownNote(this.situation)?.next ?? 0) });
     // The record of a later tick would hide an unfinished one, so it is left to the hold after that run. Waiting for
     // either write makes the next read include the `exists` note.
-    if (unfinishedTick(ticks, nowMs) === undefined) await this.#record(tick, { type: 'skipped', next, cause: 'pause' });
+    if (tickInProgress(ticks, nowMs) === undefined) await this.#record(tick, { type: 'skipped', next, cause: 'pause' });
     else await this.#writer.write(key, paused.restMs);
     return true;
   }
@@ -192,7 +192,7 @@ export class Recorder {
       hold.whenLost(() => this.#account.lostLock(tick, hold.loss()));
       const unwatch = this.#watch(run);
       // `attempt` is 1 again if the earlier run has outlasted the record of its start.
-      const unfinished = unfinishedTick(this.situation.ticks, this.situation.nowMs);
+      const unfinished = tickInProgress(this.situation.ticks, this.situation.nowMs);
       const isRepeat = unfinished !== undefined;
       let isUnproven = isRepeat && crashesOf(unfinished, this.situation).length > 0;
       const onAdvance = (): void => {

@@ -4,41 +4,27 @@
  * application may use that of the schedule.
  */
 
+import { appendToLog, EMPTY_LOG, readLog } from '../../api/latch-log.ts';
 import type { CallBounds } from '../../calls/call.ts';
 import { LockdError } from '../../errors/errors.ts';
-import { LIMITS } from '../../protocol/index.ts';
+import { resumedNameOf } from '../../protocol/index.ts';
 import type { PausedNote } from '../../schedule-format/schedule-notes.ts';
+import { resumeKey, resumeTimeOf } from '../../schedule-format/schedule-pause.ts';
 import { MAX_SKEW_MS } from '../../schedule-format/schedule-records.ts';
 import type { ScheduleParts } from './run.ts';
 
-const latchOf = (name: string): string => `${name}/lockd:resumed`;
-/** The planned end tells a pause from earlier ones. */
-const keyStartOf = ({ until }: PausedNote): string => `until=${until} resumed=`;
-
 /** The request is sent at once, so the session's next operation is applied after it. */
-export async function markResume(
-  { core, names }: ScheduleParts,
-  name: string,
-  paused: PausedNote,
-  bounds: CallBounds,
-): Promise<void> {
-  const nowMs = Math.floor(core.timers.now().wallMs);
-  const keepMs = Math.min(Math.max(0, paused.until - nowMs) + 2 * MAX_SKEW_MS, LIMITS.maxKeepMs);
-  await core.calls.call('count-down', [names.wire(latchOf(name)), `${keyStartOf(paused)}${nowMs}`, keepMs], bounds);
+export function markResume(parts: ScheduleParts, name: string, paused: PausedNote, bounds: CallBounds): Promise<void> {
+  const nowMs = Math.floor(parts.core.timers.now().wallMs);
+  const keepMs = Math.max(0, paused.until - nowMs) + 2 * MAX_SKEW_MS;
+  return appendToLog(parts, resumedNameOf(name), resumeKey(paused, nowMs), keepMs, bounds);
 }
 
-/** Returns the time of the latest resume of this pause, if there was one. */
-export async function resumedAtOf(
-  { inspect }: ScheduleParts,
-  name: string,
-  paused: PausedNote,
-): Promise<number | undefined> {
-  const info = await inspect(latchOf(name)).catch((error: unknown) => {
+export async function resumedAtOf(parts: ScheduleParts, name: string, paused: PausedNote): Promise<number | undefined> {
+  const { keys } = await readLog(parts, resumedNameOf(name)).catch((error: unknown) => {
     // The schedule's name is too long to have this latch.
-    if (error instanceof LockdError && error.code === 'LOCKD_INVALID') return undefined;
+    if (error instanceof LockdError && error.code === 'LOCKD_INVALID') return EMPTY_LOG;
     throw error;
   });
-  const start = keyStartOf(paused);
-  const key = info?.latch?.keys.find((each) => each.startsWith(start));
-  return Number(key?.slice(start.length)) || undefined;
+  return resumeTimeOf(keys, paused);
 }

@@ -39,7 +39,7 @@ export function warnOfSchedule({ core, name }: Schedule, code: WarningCode, pred
 export interface RunResult extends Pick<RanMessage, 'outcome' | 'error' | 'durationMs'> {
   readonly value: unknown;
   readonly steps: readonly StepResult[];
-  /** The steps to which a later rerun must keep. */
+  /** The steps that the tick has reached, which a later rerun compares with its own. */
   readonly stepIds: readonly string[];
 }
 

@@ -3,12 +3,12 @@ import { LOCK } from '../../api/results.ts';
 import { settledForCaller } from '../../errors/callers.ts';
 import { markExpected, rejection } from '../../errors/deferred.ts';
 import { finalError, invalid, LockdError, ofLock } from '../../errors/errors.ts';
+import { isTransient } from '../../errors/transient.ts';
 import { warnOfError } from '../../errors/warnings.ts';
-import type { ErrorCode, NameInfo } from '../../protocol/index.ts';
-import { HOLD_METADATA } from '../../schedule-format/schedule-notes.ts';
-import { tickKey, unfinishedTick } from '../../schedule-format/schedule-records.ts';
+import { HOLD_METADATA, type NameInfo } from '../../protocol/index.ts';
+import { tickInProgress, tickKey } from '../../schedule-format/schedule-records.ts';
 import { dateOf } from '../../time/clock.ts';
-import { Alarm } from '../../time/deadline-heap.ts';
+import { sleep } from '../../time/sleep.ts';
 import { warnOnce } from '../../warnings/warn.ts';
 import {
   DAY_MS,
@@ -38,8 +38,6 @@ import { type Failure, TickAccount } from './tick-account.ts';
 const REVIEW_MS = 3 * DAY_MS;
 const MIN_RETRY_MS = 500;
 const MAX_RETRY_MS = 15_000;
-/** Errors that only mean that the lock or the session has ended. */
-const LOSSES: readonly ErrorCode[] = ['LOCKD_LOST', 'LOCKD_NOT_HELD', 'LOCKD_OUTCOME_UNKNOWN'];
 
 /**
  * The loop of one schedule on one client. At each tick it requests the lock as `once` does, with the tick as the job
@@ -60,7 +58,6 @@ export class ScheduleRunner implements ScheduledJob {
   /** The loop, and the pending calls of `runNow` and reruns. */
   readonly #work = new Set<Promise<unknown>>();
   readonly #locks = new Set<HeldLock>();
-  #wake: () => void = () => {};
   #settled: number | undefined;
   #rival: Rival | undefined;
   #reviewAt = 0;
@@ -93,7 +90,6 @@ export class ScheduleRunner implements ScheduledJob {
       this.#boards.leave(this.#serve);
       const message = `the schedule ${JSON.stringify(this.name)} was stopped, or its client was closed`;
       this.#stopping.abort(markExpected(finalError('LOCKD_CLOSED', message)));
-      this.#wake();
     }
     const isInside = this.#schedule.sections.enclosing().some((lock) => this.#locks.has(lock));
     if (!isInside) await Promise.allSettled(this.#work);
@@ -158,7 +154,7 @@ export class ScheduleRunner implements ScheduledJob {
         if (this.#isStopped || core.isClosing) return void this.stop();
         if (error instanceof LockdError && error.code === 'LOCKD_BUSY') this.#busyAt = this.#nowMs;
         if (tick === this.#settled) this.#reviewAt = 0;
-        else if (!isTransient(error) && reported !== tick) {
+        else if (!isTransient(error, 'loss', 'notHeld', 'unknownOutcome') && reported !== tick) {
           reported = tick;
           this.#report({ error, tick, what: 'cannot start, and will be tried again' });
         }
@@ -169,19 +165,10 @@ export class ScheduleRunner implements ScheduledJob {
   }
 
   /** Resolves at the tick after `tick`, or earlier: after `maxMs`, on `stop()`, or when the wall clock jumps. */
-  #sleep(tick: number, maxMs: number): Promise<void> | undefined {
-    if (this.#isStopped) return undefined;
-    const { timers } = this.#schedule.core;
-    const { monotonicMs, wallMs } = timers.now();
-    return new Promise((resolve) => {
-      const alarm = new Alarm(() => resolve());
-      timers.leases.add(alarm, monotonicMs + Math.max(1, Math.min(maxMs, this.#schedule.times.next(tick) - wallMs)));
-      timers.wakeAt(alarm.dueMs);
-      this.#wake = () => {
-        timers.leases.remove(alarm);
-        resolve();
-      };
-    });
+  #sleep(tick: number, maxMs: number): Promise<unknown> {
+    const { core, times } = this.#schedule;
+    const ms = Math.max(1, Math.min(maxMs, times.next(tick) - this.#nowMs));
+    return sleep(core.timers, ms, { timer: 'wall-clock', signals: [this.#stopping.signal] });
   }
 
   /** Does whatever is due, unless `tick` has finished. Resolves with false if `tick` needs another hold of the lock. */
@@ -213,7 +200,7 @@ export class ScheduleRunner implements ScheduledJob {
     const info = await this.#schedule.inspect(this.name);
     const situation = this.#observe(info);
     const clusterId = this.#clusterId;
-    const unfinished = unfinishedTick(situation.ticks, situation.nowMs);
+    const unfinished = tickInProgress(situation.ticks, situation.nowMs);
     if (unfinished !== undefined) await this.#resume(unfinished.scheduledAt);
     const staysForgotten = situation.isForgotten && clusterId === this.#recordedIn;
     if (!staysForgotten && (!isNoteCurrent(situation) || hasShortEnd(situation, info)))
@@ -240,7 +227,7 @@ export class ScheduleRunner implements ScheduledJob {
       const result = await this.#underLock('runNow', true, async (recorder) => {
         const { ticks, times, nowMs } = recorder.situation;
         const latest = times.latest(nowMs);
-        const first = unfinishedTick(ticks, nowMs)?.scheduledAt ?? latest;
+        const first = tickInProgress(ticks, nowMs)?.scheduledAt ?? latest;
         if (first !== latest && first !== resumed) return first;
         if (gapOf(recorder.situation) !== undefined) recorder.announce();
         return { value: await action(recorder, latest) };
@@ -350,9 +337,4 @@ function causeOfMismatch(own: string, { pattern }: Rival): string {
     return ` with ${pattern === undefined ? 'a different pattern or time zone' : `"${pattern}"`}. ${effect}: give all instances the same pattern and \`timeZone\``;
   const { process } = globalThis as { readonly process?: { readonly versions?: { readonly tz?: string } } };
   return `, and the records show no other pattern. ${effect}. Its time zone database probably differs: compare \`process.versions.tz\`, which is ${process?.versions?.tz ?? 'unknown'} here, and run the same Node.js build on all instances. If it is equal, compare the pattern and \`timeZone\``;
-}
-
-function isTransient(error: unknown): boolean {
-  if (!(error instanceof LockdError)) return false;
-  return LOSSES.includes(error.code) || (error.retryable && error.code !== 'LOCKD_OVERLOADED');
 }

@@ -1,7 +1,7 @@
 import { LockdError, type LockLost, ofLock } from '../../errors/errors.ts';
 import { publishSkipped, type SkippedMessage } from '../../locks/diagnostics-channels.ts';
 import type { PausedNote } from '../../schedule-format/schedule-notes.ts';
-import { unfinishedTick } from '../../schedule-format/schedule-records.ts';
+import { tickInProgress } from '../../schedule-format/schedule-records.ts';
 import { lockdCommand } from '../../support/shell-word.ts';
 import { dateOf } from '../../time/clock.ts';
 import {
@@ -64,7 +64,7 @@ export class TickAccount {
         gap,
         `${causeOfGap(gap, situation)}. Only the latest tick can be made up: ${CHECK_WORK}`,
       );
-    const unfinished = unfinishedTick(ticks, nowMs);
+    const unfinished = tickInProgress(ticks, nowMs);
     // A run that `close()` has interrupted has reported its own ticks, so the rest were lost behind another holder.
     if (unfinished?.state === 'interrupted') this.#report('LOCKD_SCHEDULE_GAP', superseded, `${HELD}: ${CHECK_WORK}`);
     else if (unfinished !== undefined)
@@ -77,7 +77,7 @@ export class TickAccount {
 
   /** Reports that the previous run of the tick has crashed, because its own process could not. */
   beforeRun(situation: Situation): void {
-    const unfinished = unfinishedTick(situation.ticks, situation.nowMs);
+    const unfinished = tickInProgress(situation.ticks, situation.nowMs);
     const [crash] = unfinished?.state === 'started' ? crashesOf(unfinished, situation) : [];
     if (unfinished === undefined || crash === undefined) return;
     const tick = iso(unfinished.scheduledAt);

@@ -1,6 +1,6 @@
 import { lockdCommand, printable } from '@lockd/client/portable';
 import type { NameInfo } from '@lockd/client/protocol';
-import { decisiveTicks, ticksOf, tickTimeOf, unfinishedTick } from '@lockd/client/schedule-format';
+import { decisiveTicks, tickInProgress, ticksOf, tickTimeOf } from '@lockd/client/schedule-format';
 import { scheduleOf } from '../../explain/schedule-report.ts';
 import { realClock } from '../../support/clock.ts';
 import { statementOf } from '../client/admin-client.ts';
@@ -51,7 +51,7 @@ function effectOnSchedule(info: NameInfo, tick: number, nowMs: number): string |
   if (schedule === undefined) return undefined;
   const ticks = ticksOf(info);
   const runNow = "To run the latest tick now, call the job's runNow() in your application.";
-  if (unfinishedTick(ticks, nowMs)?.scheduledAt === tick) {
+  if (tickInProgress(ticks, nowMs)?.scheduledAt === tick) {
     const next = schedule.next === null || schedule.next < nowMs ? '' : `, at ${zonedTime(schedule.next)}`;
     return `The tick runs again when an instance starts the schedule, or else just before the next tick${next}. ${runNow}`;
   }

@@ -2,6 +2,7 @@ import type { ClientCore } from '../../../core/client-core.ts';
 import { LockdError } from '../../../errors/errors.ts';
 import { canonicalName, nameProblem, originalName } from '../../../protocol/index.ts';
 import { boardOf, type RerunRequest, requestsOf } from '../../../schedule-format/rerun-requests.ts';
+import { sleep } from '../../../time/sleep.ts';
 import { MINUTE_MS } from '../plan.ts';
 import { nextState, readState } from './states.ts';
 
@@ -107,7 +108,7 @@ class Board {
         // A pending watch would keep the process alive.
         if (core.isUnreferenced) {
           this.#see(requestsOf(await readState(core, this.#name, signal)));
-          await this.#sleep(MINUTE_MS);
+          await sleep(this.#core.timers, MINUTE_MS, { timer: 'unreferenced' });
         } else {
           const next = await nextState(core, this.#name, version, signal);
           version = next.version;
@@ -116,7 +117,8 @@ class Board {
       } catch (error) {
         // The rights have changed. The schedule joins again when it next reads its records.
         if (error instanceof LockdError && error.code === 'LOCKD_UNAUTHORIZED') return this.#end();
-        if (!signal.aborted) await this.#sleep(core.isUnreferenced ? MINUTE_MS : RETRY_MS);
+        if (!signal.aborted)
+          await sleep(this.#core.timers, core.isUnreferenced ? MINUTE_MS : RETRY_MS, { timer: 'unreferenced' });
       }
     }
   }
@@ -133,14 +135,10 @@ class Board {
       if (serve === undefined || this.#taken.has(request.id)) continue;
       this.#taken.add(request.id);
       serve(request).catch(async () => {
-        await this.#sleep(RETRY_MS);
+        await sleep(this.#core.timers, RETRY_MS, { timer: 'unreferenced' });
         this.#taken.delete(request.id);
         this.#offer();
       });
     }
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#core.timers.lastingAlarmIn(ms, resolve, false));
   }
 }

@@ -1,13 +1,12 @@
-/** Carries out a request to run a tick again. Each instance with the job tries in turn, until the request has ended. */
+/** Carries out a request to run a tick again. The instances with the job try one after another, until the request has ended. */
 
-import { countKey } from '../../../api/count-key.ts';
+import { appendToLog, readLog } from '../../../api/latch-log.ts';
 import { countAsHandled } from '../../../errors/deferred.ts';
 import { warnOfError } from '../../../errors/warnings.ts';
-import { LIMITS } from '../../../protocol/index.ts';
+import { LIMITS, progressNameOf } from '../../../protocol/index.ts';
 import {
   hasEnded,
   progressKey,
-  progressNameOf,
   progressOf,
   RERUN_PATIENCE_MS,
   type RerunProgress,
@@ -22,14 +21,13 @@ const MAX_CRASHES = 2;
 /** Outlasts the record on the board. */
 const KEEP_MS = LIMITS.maxDurationMs + DAY_MS;
 
-async function read({ core, inspect, name }: Schedule, request: RerunRequest): Promise<RerunProgress> {
-  return progressOf(request, await inspect(progressNameOf(name, request.id)), core.timers.now().wallMs);
+async function keysOf(schedule: Schedule, request: RerunRequest): Promise<readonly string[]> {
+  return (await readLog(schedule, progressNameOf(schedule.name, request.id))).keys;
 }
 
 /** Spares the lock for a request that has ended. An expiry is left to `serve`, which tells the requester. */
 export async function isSettled(schedule: Schedule, request: RerunRequest): Promise<boolean> {
-  const info = await schedule.inspect(progressNameOf(schedule.name, request.id));
-  return hasEnded(progressOf(request, info, Number.NEGATIVE_INFINITY));
+  return hasEnded(progressOf(request, await keysOf(schedule, request), Number.NEGATIVE_INFINITY));
 }
 
 /** Call this under the schedule's lock. Rejects if the run was interrupted. `stopping` aborts at `stop()`. */
@@ -41,13 +39,14 @@ export async function serve(
 ): Promise<void> {
   const { core, shutdown, name } = schedule;
   const { lock, info } = recorder;
-  const [progress, standing] = await Promise.all([read(schedule, request), standingOf(schedule, info, request.tick)]);
+  const [keys, standing] = await Promise.all([keysOf(schedule, request), standingOf(schedule, info, request.tick)]);
+  const progress = progressOf(request, keys, core.timers.now().wallMs);
   // This instance has the lock, so an earlier run has ended without a word.
   const crashCount = progress.crashCount + Number(progress.state === 'running');
   const note = async (state: RerunProgress['state'], error?: RerunProgress['error']): Promise<void> => {
     lock.assertHeld();
     const key = progressKey({ state, at: Math.floor(core.timers.now().wallMs), crashCount, error }, lock.token);
-    await countKey(schedule, progressNameOf(name, request.id), key, KEEP_MS);
+    await appendToLog(schedule, progressNameOf(name, request.id), key, KEEP_MS);
   };
   if (progress.state === 'expired') return await note('expired');
   if (hasEnded(progress)) return;
