@@ -151,9 +151,9 @@ describe('the architecture rules', () => {
     expect(check({ ...down, ...up, 'packages/client/src/api/c.ts': '' })).toEqual([
       'imports packages/client/src/time/clock.ts',
     ]);
-    const [api, connect] = ['packages/client/src/api/a.ts', 'packages/client/src/api/client/b.ts'];
-    expect(check({ [connect]: `import '../a.ts';`, [api]: '' })).toEqual([]);
-    expect(check({ [api]: `import './client/b.ts';`, [connect]: '' })).toEqual([`imports ${api}`]);
+    const [api, connect] = ['packages/client/src/api/a.ts', 'packages/client/src/client/b.ts'];
+    expect(check({ [connect]: `import '../api/a.ts';`, [api]: '' })).toEqual([]);
+    expect(check({ [api]: `import '../client/b.ts';`, [connect]: '' })).toEqual([`imports ${api}`]);
   });
 
   test('the architecture check rejects a source file that imports a test file', () => {
@@ -270,7 +270,7 @@ describe('the search for leftovers', () => {
 
   test('a file that may define one member may not define another', () => {
     const define = (key: string) =>
-      kinds('packages/client/src/api/client/lock-client.ts', `Object.defineProperty(this, ${key}, {})`);
+      kinds('packages/client/src/client/lock-client.ts', `Object.defineProperty(this, ${key}, {})`);
     expect([define('REDIS_PORT'), define("'close'")]).toEqual([[], ['replaced method']]);
   });
 

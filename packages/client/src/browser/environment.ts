@@ -1,4 +1,4 @@
-import type { EnvironmentSettings } from '../api/client/target.ts';
+import type { EnvironmentSettings } from '../client/target.ts';
 
 /** Returns no settings, because a browser has no environment variables. */
 export function settingsOfEnvironment(): EnvironmentSettings {

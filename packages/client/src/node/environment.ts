@@ -1,4 +1,4 @@
-import type { EnvironmentSettings } from '../api/client/target.ts';
+import type { EnvironmentSettings } from '../client/target.ts';
 import { fileFailure } from '../settings/file-failure.ts';
 import { readHeaders } from '../settings/http.ts';
 import { parseSettings, settingIn, variableName } from '../settings/settings-file.ts';

@@ -3,13 +3,13 @@
  */
 import { credentialsIn } from '#credentials-file';
 import { settingsOfEnvironment } from '#environment';
-import type { Transport } from '../../connection/transport.ts';
-import { type TlsOptions, transportFor } from '../../connection/websocket-transport.ts';
-import { invalid } from '../../errors/errors.ts';
-import { passwordIn } from '../../settings/client-urls.ts';
-import { fileFailure } from '../../settings/file-failure.ts';
-import type { HttpHeaders } from '../../settings/http.ts';
-import type { ConnectOptions } from '../options/connect-options.ts';
+import type { ConnectOptions } from '../api/options/connect-options.ts';
+import type { Transport } from '../connection/transport.ts';
+import { type TlsOptions, transportFor } from '../connection/websocket-transport.ts';
+import { invalid } from '../errors/errors.ts';
+import { passwordIn } from '../settings/client-urls.ts';
+import { fileFailure } from '../settings/file-failure.ts';
+import type { HttpHeaders } from '../settings/http.ts';
 import { type ParsedEndpoints, parseEndpoints } from './endpoints.ts';
 
 export interface EnvironmentSettings {

@@ -1,9 +1,9 @@
 /** Parses the `endpoints` of `connect`, and resolves those that come from DNS or from a function. */
 import { addressesOf } from '#node-only';
-import { invalid } from '../../errors/errors.ts';
-import { readEndpoints } from '../../settings/client-urls.ts';
-import { expandEndpoints, isDnsEndpoint, withoutSecrets } from '../../settings/endpoints.ts';
-import type { EndpointsFunction } from '../options/connect-options.ts';
+import type { EndpointsFunction } from '../api/options/connect-options.ts';
+import { invalid } from '../errors/errors.ts';
+import { readEndpoints } from '../settings/client-urls.ts';
+import { expandEndpoints, isDnsEndpoint, withoutSecrets } from '../settings/endpoints.ts';
 
 /** Returns its argument. Pass the function to `endpoints` directly instead. */
 export function endpointsFrom(resolve: EndpointsFunction): readonly string[] {

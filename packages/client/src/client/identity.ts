@@ -1,6 +1,6 @@
-import { canonicalName, type Hello, LIMITS } from '../../protocol/index.ts';
-import { shortened } from '../../support/printable.ts';
-import { nodeModule } from '../../time/node-module.ts';
+import { canonicalName, type Hello, LIMITS } from '../protocol/index.ts';
+import { shortened } from '../support/printable.ts';
+import { nodeModule } from '../time/node-module.ts';
 
 interface Process {
   readonly pid: number;

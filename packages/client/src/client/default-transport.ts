@@ -1,6 +1,6 @@
-import type { Transport } from '../../connection/transport.ts';
-import { transportFor, type WebSocketTransportOptions } from '../../connection/websocket-transport.ts';
-import { checkNames, type Kinds } from '../options/option-names.ts';
+import { checkNames, type Kinds } from '../api/options/option-names.ts';
+import type { Transport } from '../connection/transport.ts';
+import { transportFor, type WebSocketTransportOptions } from '../connection/websocket-transport.ts';
 
 const OPTIONS: Kinds<WebSocketTransportOptions> = {
   codec: 'any',

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { targetOf } from '../../../src/api/client/target.ts';
+import { targetOf } from '../../src/client/target.ts';
 
 afterEach(() => vi.unstubAllEnvs());
 

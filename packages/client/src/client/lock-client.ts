@@ -1,14 +1,38 @@
-import { Election, leaderOf } from '../../coordination/election.ts';
-import { KeyedLocks } from '../../coordination/keyed-locks.ts';
-import { Latch } from '../../coordination/latch.ts';
-import { Semaphore } from '../../coordination/semaphore.ts';
-import { Spread } from '../../coordination/spread/spread.ts';
-import type { SpreadBody, SpreadId, SpreadOptions } from '../../coordination/spread/spread-options.ts';
-import type { ClientCore } from '../../core/client-core.ts';
-import { rejection } from '../../errors/deferred.ts';
-import { finalError, invalid } from '../../errors/errors.ts';
-import { CRON_JOB, type CronJobOptions, rememberedFor, warnOfKey } from '../../jobs/cron-job-options.ts';
-import { type OnceResult, runOnce } from '../../jobs/once.ts';
+import type { Acquiring, ClientParts } from '../api/acquiring.ts';
+import type { EachLock, HeldLock, LockBody } from '../api/held-lock.ts';
+import type { Names } from '../api/names.ts';
+import {
+  auditMetadataOf,
+  boundsOf,
+  type CallOptions,
+  checkCallOptions,
+  existed,
+  type ForceOptions,
+  type RevokeOptions,
+} from '../api/options/call-options.ts';
+import { checkDuration, checkIsObject, checkName, checkPeriod, checkSignal } from '../api/options/checks.ts';
+import { checkOptions, warnOfCloseOptions } from '../api/options/known-options.ts';
+import { type AcquireLockOptions, checkJobKey, type OnceOptions } from '../api/options/lock-options.ts';
+import { checkNames } from '../api/options/option-names.ts';
+import { publicCalls } from '../api/public-calls.ts';
+import { REDIS_PORT, RedisPort } from '../api/redis-port.ts';
+import { LOCK, TRY } from '../api/results.ts';
+import type { CriticalSections } from '../api/sections/critical-sections.ts';
+import { checkNoFunction, refusalOfFunction } from '../api/sections/unawaited-work.ts';
+import type { CloseOptions } from '../api/shutdown.ts';
+import { WatchIterator, type WatchOptions } from '../api/watch.ts';
+import { WebLocks } from '../api/web-locks.ts';
+import { Election, leaderOf } from '../coordination/election.ts';
+import { KeyedLocks } from '../coordination/keyed-locks.ts';
+import { Latch } from '../coordination/latch.ts';
+import { Semaphore } from '../coordination/semaphore.ts';
+import { Spread } from '../coordination/spread/spread.ts';
+import type { SpreadBody, SpreadId, SpreadOptions } from '../coordination/spread/spread-options.ts';
+import type { ClientCore } from '../core/client-core.ts';
+import { rejection } from '../errors/deferred.ts';
+import { finalError, invalid } from '../errors/errors.ts';
+import { CRON_JOB, type CronJobOptions, rememberedFor, warnOfKey } from '../jobs/cron-job-options.ts';
+import { type OnceResult, runOnce } from '../jobs/once.ts';
 import type {
   ForgetScheduleOptions,
   PauseScheduleOptions,
@@ -19,10 +43,10 @@ import type {
   ScheduleOptions,
   Schedules,
   Tick,
-} from '../../jobs/schedule/schedules.ts';
-import { Limiter } from '../../limiter/limiter.ts';
-import type { LimiterOptions } from '../../limiter/limiter-options.ts';
-import { Limiters } from '../../limiter/limiters.ts';
+} from '../jobs/schedule/schedules.ts';
+import { Limiter } from '../limiter/limiter.ts';
+import type { LimiterOptions } from '../limiter/limiter-options.ts';
+import { Limiters } from '../limiter/limiters.ts';
 import {
   byState,
   DEFAULT_SESSION_TTL_MS,
@@ -34,33 +58,9 @@ import {
   type SchedulePage,
   type WatchScope,
   withGrace,
-} from '../../protocol/index.ts';
-import type { ClientEvents } from '../../session/events.ts';
-import type { Period } from '../../settings/durations.ts';
-import type { Acquiring, ClientParts } from '../acquiring.ts';
-import type { EachLock, HeldLock, LockBody } from '../held-lock.ts';
-import type { Names } from '../names.ts';
-import {
-  auditMetadataOf,
-  boundsOf,
-  type CallOptions,
-  checkCallOptions,
-  existed,
-  type ForceOptions,
-  type RevokeOptions,
-} from '../options/call-options.ts';
-import { checkDuration, checkIsObject, checkName, checkPeriod, checkSignal } from '../options/checks.ts';
-import { checkOptions, warnOfCloseOptions } from '../options/known-options.ts';
-import { type AcquireLockOptions, checkJobKey, type OnceOptions } from '../options/lock-options.ts';
-import { checkNames } from '../options/option-names.ts';
-import { publicCalls } from '../public-calls.ts';
-import { REDIS_PORT, RedisPort } from '../redis-port.ts';
-import { LOCK, TRY } from '../results.ts';
-import type { CriticalSections } from '../sections/critical-sections.ts';
-import { checkNoFunction, refusalOfFunction } from '../sections/unawaited-work.ts';
-import type { CloseOptions } from '../shutdown.ts';
-import { WatchIterator, type WatchOptions } from '../watch.ts';
-import { WebLocks } from '../web-locks.ts';
+} from '../protocol/index.ts';
+import type { ClientEvents } from '../session/events.ts';
+import type { Period } from '../settings/durations.ts';
 
 /**
  * The default `lockDelay` of `revokePermit`: long enough for a holder with the default session TTL to detect the loss.
