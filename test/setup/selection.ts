@@ -82,6 +82,7 @@ export const full = [
   'packages/lockd/test/dashboard/dashboard.slow.test.ts',
   'packages/lockd/test/dashboard/schedule.slow.test.ts',
   'packages/lockd/test/dashboard/schedules.slow.test.ts',
+  'packages/lockd/test/node/deoptimizations.slow.test.ts',
   'packages/raft/test/log/large-log.slow.test.ts',
   'test/distribution/busy-process.test.mjs',
   'test/distribution/replaced-package.test.mjs',
