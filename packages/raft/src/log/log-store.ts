@@ -251,9 +251,14 @@ export class LogStore implements LogStorage {
     // The directory never needs room for more than two snapshots.
     if (hasSpare && !isInPlace) await this.#disk.removeFile(SPARE_SNAPSHOT);
     const file = await this.#disk.createStream(name, hasSpare && isInPlace ? SPARE_SNAPSHOT : undefined);
-    return new StoredSnapshotSink(file, (byteLength, contentHash, replaceLog) =>
-      this.#nameSnapshot({ metadata, file: name, byteLength, contentHash }, replaceLog, isInPlace),
-    );
+    return new StoredSnapshotSink(file, async (byteLength, contentHash, replaceLog) => {
+      const previous = await this.#nameSnapshot({ metadata, file: name, byteLength, contentHash }, replaceLog);
+      // Only the start of an only member writes in place. A follower's install must not wait for the flush.
+      if (isInPlace && this.#unreclaimedBlocks >= RECLAIM_AT_START_BLOCKS) await this.#reclaim(metadata.index);
+      // The previous snapshot's file is now unreferenced. If this fails, the next start deletes it.
+      if (previous === undefined) return;
+      await (isInPlace ? this.#keepAsSpare(previous) : this.#disk.removeFile(previous.file)).catch(() => undefined);
+    });
   }
 
   async openSnapshot(): Promise<SnapshotSource | undefined> {
@@ -328,8 +333,9 @@ export class LogStore implements LogStorage {
     open.format = format;
   }
 
-  async #nameSnapshot(next: NamedSnapshot, replaceLog: boolean, keepsSpare: boolean): Promise<void> {
-    const previous = await this.#change('naming the snapshot', async (open) => {
+  /** Resolves to the snapshot that `next` replaces. */
+  #nameSnapshot(next: NamedSnapshot, replaceLog: boolean): Promise<NamedSnapshot | undefined> {
+    return this.#change('naming the snapshot', async (open) => {
       const { database, marker, list, snapshot } = open;
       const { index, term } = next.metadata;
       invariant(index > (snapshot?.metadata.index ?? 0), 'snapshots are named in order');
@@ -355,10 +361,6 @@ export class LogStore implements LogStorage {
       }
       return snapshot;
     });
-    if (keepsSpare && this.#unreclaimedBlocks >= RECLAIM_AT_START_BLOCKS) await this.#reclaim(next.metadata.index);
-    // The previous snapshot's file is now unreferenced. If this fails, the next start deletes it.
-    if (previous === undefined) return;
-    await (keepsSpare ? this.#keepAsSpare(previous) : this.#disk.removeFile(previous.file)).catch(() => undefined);
   }
 
   async #keepAsSpare({ file }: NamedSnapshot): Promise<void> {
