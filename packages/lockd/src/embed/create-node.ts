@@ -5,13 +5,13 @@ import type { NodeConfiguration } from '../config/settings.ts';
 import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
 import { loadChunk, loadOwnAddon } from '../storage/installation.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
+import { isDeniedByPermissionModel, permissionModelError } from '../storage/permission-model.ts';
 import { applicationClock } from '../support/clock.ts';
 import { refuseOldRuntime } from './app-thread/runtime.ts';
 import { refuseJsdom } from './app-thread/test-runners.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './thread-bridge/embedded-node.ts';
 import { localTransport } from './thread-bridge/local-transport.ts';
 import { startNodeThread } from './thread-bridge/node-thread.ts';
-import { isDeniedByPermissionModel, permissionModelError } from './thread-bridge/permission-model.ts';
 import { PortSocket, portSocketEnds } from './thread-bridge/port-socket.ts';
 
 const OPTIONS: Readonly<Record<keyof EmbeddingOptions, true>> = { log: true, onFatal: true, thread: true };

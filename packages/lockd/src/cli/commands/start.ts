@@ -3,6 +3,7 @@ import { readConfiguration } from '../../config/settings.ts';
 import { LockNode } from '../../node/lock-node.ts';
 import { restrictUmask } from '../../storage/data-directory.ts';
 import { NodeStartError, type StartErrorCode } from '../../storage/node-error.ts';
+import { isDeniedByPermissionModel, permissionModelError } from '../../storage/permission-model.ts';
 import { realClock } from '../../support/clock.ts';
 import { createCommandLogger, LOG_LEVELS } from '../../support/log.ts';
 import { CommandFailure, EXIT, INTERRUPTIONS } from '../common/exit-codes.ts';
@@ -47,7 +48,8 @@ export async function start(settings: Settings): Promise<number> {
       log.error('fatal error: the node is stopping', { reason });
       stop(reason, EXIT.storage);
     },
-  }).catch((error: unknown) => {
+  }).catch((thrown: unknown) => {
+    const error = isDeniedByPermissionModel(thrown) ? permissionModelError(thrown) : thrown;
     throw error instanceof NodeStartError ? new CommandFailure(error.message, EXIT_CODES[error.code]) : error;
   });
   const { clientUrl, peerAddress, name } = node;

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { neighbouringPorts } from '@lockd/testkit';
+import { LOCKD_BIN, neighbouringPorts } from '@lockd/testkit';
 import { build } from 'esbuild';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { PACKAGE } from '../../support/embedded.ts';
@@ -118,4 +118,14 @@ describe('environments in which embed() cannot run', () => {
       expect(await linesOf(['--permission', '--allow-fs-read=*', ...grants, writeProgram()])).toEqual([advice, advice]);
     },
   );
+});
+
+test('lockd start under the permission model names that model, and not the disk', { tags: 'thorough' }, async () => {
+  const grants = ['--allow-fs-read=*', '--allow-fs-write=*', '--allow-addons', '--allow-net'];
+  const [client, peer] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 100}`];
+  const flags = `--name n1 --data-dir n1 --listen-client ${client} --listen-peer ${peer} --initial-cluster n1=${peer}`;
+  await expect(linesOf(['--permission', ...grants, LOCKD_BIN, 'start', ...flags.split(' ')])).rejects.toMatchObject({
+    code: 64,
+    stderr: expect.stringContaining('cannot run a node under the permission model'),
+  });
 });

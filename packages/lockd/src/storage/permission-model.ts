@@ -1,4 +1,4 @@
-import { NodeStartError, withCauses } from '../../storage/node-error.ts';
+import { NodeStartError, withCauses } from './node-error.ts';
 
 const DENIED_CODES = new Set<unknown>(['ERR_ACCESS_DENIED', 'ERR_DLOPEN_DISABLED']);
 
@@ -8,11 +8,11 @@ export function isDeniedByPermissionModel(error: unknown): boolean {
 }
 
 /**
- * Returns an error that names the permission model as the cause. The original error may recommend another directory,
- * which would not help.
+ * Returns an error that names the permission model as the cause. The original error may blame the directory or the
+ * disk.
  */
 export function permissionModelError(cause: unknown): NodeStartError {
   const message =
-    'lockd cannot run a node under the permission model of Node.js, because a node needs a worker thread, a native addon and fsync. Start this process without --permission, or run the nodes with the lockd command and use connect from lockd/client';
+    'lockd cannot run a node under the permission model of Node.js, because a node needs a worker thread, a native addon and fsync. Start this process without --permission. An application that needs that flag can use connect from lockd/client, with standalone nodes';
   return new NodeStartError('configuration', message, cause);
 }
