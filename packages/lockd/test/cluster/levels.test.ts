@@ -44,12 +44,8 @@ describe('the cluster level', () => {
     });
     expect(levels(nodes)).toEqual([BASE_LEVEL, BASE_LEVEL, BASE_LEVEL]);
 
-    const witness = await RawClient.connect(nodes.nodes.get('n1')!.clientUrl);
     await nodes.stopNode('n3');
     await nodes.startNode('n3', { clusterLevel: LATEST_LEVEL });
-    // The SDK of the last release needs this message.
-    expect(await witness.next('level')).toEqual(['level', LATEST_LEVEL]);
-    witness.close();
     await until('the level', () => levels(nodes).every((level) => level === LATEST_LEVEL) || undefined);
 
     await nodes.stopNode('n3');

@@ -45,9 +45,9 @@ test.each([
   },
 );
 
-test('a busy client of the last release delays the handover until the last client begins to close', async () => {
+test('an instance of the last release may leave at once, and the last client that closes starts its handover', async () => {
   const leave = vi.fn<() => void>();
-  let mayLeave = () => true;
+  let mayLeave = () => false;
   const instance: Partial<Instance> = {
     leave,
     async stop() {},
@@ -61,12 +61,11 @@ test('a busy client of the last release delays the handover until the last clien
   const [b, c] = [await open(), await open()];
   await b.leave(0);
   expect(mayLeave()).toBe(true);
-  instances.get(settings.dataDir)?.busyChecks.add(() => true);
   b.beginRelease(0);
   b.beginRelease(0);
-  expect([mayLeave(), leave.mock.calls]).toEqual([false, []]);
+  expect(leave.mock.calls).toEqual([]);
   c.beginRelease(5);
-  expect([mayLeave(), leave.mock.calls]).toEqual([true, [[5]]]);
+  expect(leave.mock.calls).toEqual([[5]]);
   await Promise.all([b.release(), c.release()]);
 });
 

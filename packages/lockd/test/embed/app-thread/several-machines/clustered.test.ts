@@ -292,7 +292,9 @@ describe('the address', () => {
     expect(machine.hosts).toEqual(['127.0.1.1', OWN]);
     expect(machine.hosted.stop).toHaveBeenCalledOnce();
     expect(machine.startInstance.mock.lastCall?.[0].fixedPeers).toEqual([OWN, 'vm2'].map(clientOf));
-    expect(instance.isOwnEndpoint(endpoint)).toBe(true);
+    const handler = newHandler();
+    instance.target.transport.open(endpoint, handler);
+    expect(machine.hosted.connect).toHaveBeenCalledWith(handler);
     machine.report = { ...READY, isAddressProven: true };
     await machine.world.pass(15_000);
     machine.resolver.addressesOf.mockClear();
@@ -514,7 +516,7 @@ describe.each(['host', 'guest'])('leaving as the %s', (role) => {
     'leave() ends when the instance answers "%s", and can be withdrawn',
     async (phase) => {
       const { machine, instance } = await start();
-      const left = instance.requestLeave(10_000, () => true);
+      const left = instance.requestLeave(10_000);
       expect([await machine.endsWithin(1000, left), machine.isLeaving]).toEqual([false, true]);
       machine.registration = { phase, processes: 1 };
       expect(await machine.endsWithin(250, left)).toBe(true);
@@ -523,16 +525,6 @@ describe.each(['host', 'guest'])('leaving as the %s', (role) => {
       expect(machine.isLeaving).toBe(false);
     },
   );
-
-  test('a held lock delays the handover, even beyond the timeout', async () => {
-    const { machine, instance } = await start();
-    let isHeld = true;
-    const left = instance.requestLeave(500, () => !isHeld);
-    expect([await machine.endsWithin(3000, left), machine.isLeaving]).toEqual([true, false]);
-    isHeld = false;
-    await machine.world.pass(1000);
-    expect(machine.isLeaving).toBe(true);
-  });
 
   test('close() waits for the handover if the process that kept the instance has gone, and then stops everything', async () => {
     const { machine, instance } = await start();
@@ -554,12 +546,7 @@ test('leave() does not wait in a process that has found no instance', async () =
   const machine = new FakeMachine();
   machine.names = {};
   const instance = await machine.embed();
-  expect(
-    await machine.endsWithin(
-      250,
-      instance.requestLeave(10_000, () => true),
-    ),
-  ).toBe(true);
+  expect(await machine.endsWithin(250, instance.requestLeave(10_000))).toBe(true);
 });
 
 describe('the warning at exit', () => {
@@ -568,7 +555,7 @@ describe('the warning at exit', () => {
     const instance = await machine.embed();
     machine.hosted.isLastOfVoter.mockReturnValueOnce(false);
     expect(machine.isVoteAbandoned?.()).toBe(false);
-    void instance.requestLeave(1000, () => true);
+    void instance.requestLeave(1000);
     expect(machine.isVoteAbandoned?.()).toBe(true);
     await machine.world.pass(1000);
     expect(machine.isVoteAbandoned?.()).toBe(false);
@@ -603,7 +590,7 @@ test.each([
     const machine = new FakeMachine();
     machine.registration = { phase: 'leaving', processes: 1, handoverProblem };
     const instance = await machine.embed();
-    void instance.requestLeave(handoverMs, () => true);
+    void instance.requestLeave(handoverMs);
     instance.leave(handoverMs);
     expect(await machine.endsWithin(6000, instance.stop())).toBe(true);
     const warning = [

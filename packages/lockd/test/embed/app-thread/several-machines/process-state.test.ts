@@ -3,7 +3,6 @@ import {
   awaitsHandover,
   initialState,
   isGuessing,
-  isLeaving,
   isReadyToExit,
   isSteady,
   mustMove,
@@ -26,7 +25,7 @@ function after(...steps: (ProcessEvent | number)[]): ProcessState {
   return state;
 }
 
-const LEAVE: ProcessEvent[] = [{ type: 'leave-requested' }, { type: 'leave-allowed' }];
+const LEAVE: ProcessEvent = { type: 'leave-requested' };
 const answer = (phase: Registration['phase'], wasLeaving = true): ProcessEvent => ({
   type: 'registered',
   registration: { phase, processes: 1 },
@@ -42,36 +41,23 @@ const reported = (host: string, more: Partial<Report> = {}): ProcessEvent => ({
 
 describe('the wait for a handover', () => {
   test('close() does not repeat the wait of leave()', () => {
-    const state = after(...LEAVE, 1000, answer('leaving'), 4000, ...LEAVE, { type: 'wait-began' });
+    const state = after(LEAVE, 1000, answer('leaving'), 4000, LEAVE, { type: 'wait-began' });
     expect([4999, 5000].map((nowMs) => awaitsHandover(state, 4000, 5000, nowMs))).toEqual([true, false]);
   });
 
   test('a process whose instance stayed for another process asks again, with a new timeout', () => {
-    expect(awaitsHandover(after(...LEAVE, answer('staying')), 0, 5000, 0)).toBe(false);
-    const state = after(...LEAVE, answer('staying'), 60_000, { type: 'wait-began' });
+    expect(awaitsHandover(after(LEAVE, answer('staying')), 0, 5000, 0)).toBe(false);
+    const state = after(LEAVE, answer('staying'), 60_000, { type: 'wait-began' });
     expect(awaitsHandover(state, 60_000, 5000, 64_999)).toBe(true);
   });
 
   test('nothing is awaited once the instance has left', () => {
-    expect(awaitsHandover(after(...LEAVE, answer('left'), { type: 'wait-began' }), 0, 5000, 0)).toBe(false);
+    expect(awaitsHandover(after(LEAVE, answer('left'), { type: 'wait-began' }), 0, 5000, 0)).toBe(false);
   });
 
   test('an answer from before a change of mind is ignored', () => {
-    expect(after(...LEAVE, answer('staying', false)).phase).toBe('leaving');
-    expect(after(...LEAVE, { type: 'leave-cancelled' }, answer('left')).phase).toBe('staying');
-  });
-
-  test('a process is not leaving while a held lock delays the handover, even after the wait has timed out', () => {
-    const state = after({ type: 'leave-requested' }, { type: 'wait-ended' });
-    expect([isLeaving(state), isReadyToExit(state), awaitsHandover(state, 0, 3000, 3000)]).toEqual([
-      false,
-      false,
-      false,
-    ]);
-    expect([isReadyToExit(after(...LEAVE)), isReadyToExit(after(...LEAVE, { type: 'wait-ended' }))]).toEqual([
-      false,
-      true,
-    ]);
+    expect(after(LEAVE, answer('staying', false)).phase).toBe('leaving');
+    expect(after(LEAVE, { type: 'leave-cancelled' }, answer('left')).phase).toBe('staying');
   });
 
   test('the shortest timeout of close() counts', () => {
@@ -92,7 +78,7 @@ test.each<[string, ProcessEvent[], boolean]>([
   ],
   ['only loopback resolves any more', [chosen('a'), chosen('127.0.1.1'), reported('a')], false],
   ['the choice fails', [chosen('a'), { type: 'choice-failed', reason: 'ambiguous' }, reported('a')], false],
-  ['it is leaving', [chosen('a'), chosen('b'), reported('a'), ...LEAVE], false],
+  ['it is leaving', [chosen('a'), chosen('b'), reported('a'), LEAVE], false],
 ])('whether an instance moves to another address, if %s', (_, events, expected) => {
   expect(mustMove(after(...events))).toBe(expected);
 });
@@ -135,7 +121,7 @@ test('only a ready instance of a process that stays needs no polling', () => {
   const states = [
     after(ready),
     after(reported('a')),
-    after(ready, { type: 'leave-requested' }),
+    after(ready, LEAVE),
     after(ready, { type: 'failed', reason: '' }),
   ];
   expect(states.map(isSteady)).toEqual([true, false, false, false]);
@@ -159,9 +145,9 @@ test.each<[string, (ProcessEvent | number)[], number]>([
 });
 
 test('a second leave inherits neither the wait nor the answer of a cancelled one', () => {
-  const first: ProcessEvent[] = [...LEAVE, answer('left'), { type: 'wait-ended' }];
-  expect(isReadyToExit(after(...first, ...LEAVE))).toBe(true);
-  const second = after(...first, { type: 'leave-cancelled' }, 9000, ...LEAVE);
+  const first: ProcessEvent[] = [LEAVE, answer('left'), { type: 'wait-ended' }];
+  expect(isReadyToExit(after(...first, LEAVE))).toBe(true);
+  const second = after(...first, { type: 'leave-cancelled' }, 9000, LEAVE);
   expect([isReadyToExit(second), awaitsHandover(second, 9000, 5000, 13_999)]).toEqual([false, true]);
 });
 
