@@ -1,11 +1,12 @@
 /** An instance of a shop: it checks carts out as the guides advise, beside a batch that keeps the limiter busy. */
 
-import { monotonicNs } from '../clock.ts';
+import { monotonicNs, sleep } from '../clock.ts';
 import { withUnits } from '../periods.ts';
 import { Random } from '../random.ts';
 import { editOnLoad } from '../sim/planted/edit.ts';
 import { SHOP_BUGS } from './bugs.ts';
 import {
+  BUDGET,
   type ClerkSettings,
   LIMITS,
   type Order,
@@ -18,7 +19,18 @@ import {
 const BATCH_WORKERS = 6;
 /** Calls are small and large in turns of this length, so that each of the two rates is reached. */
 const PHASE_NS = 4e9;
+const REFUSED_PAUSE_MS = 200;
 const DECLINED = new Error('the card was declined');
+
+interface Cost {
+  readonly estimate: number;
+  readonly tokens: number;
+}
+
+interface Purpose extends Pick<ProviderCall, 'account' | 'charge'> {
+  readonly wait?: number;
+  readonly onStart?: () => void;
+}
 
 const bug = SHOP_BUGS.find(({ name }) => name === process.argv[3]);
 if (bug !== undefined) editOnLoad(bug.edits);
@@ -30,17 +42,41 @@ const locks = await connect({ endpoints, sessionTtl: '4s', onReleaseError() {} }
 const payments = locks.limiter('payments', { ...withUnits(LIMITS), rates: { tokens: withUnits(TOKENS) } });
 let isClosing = false;
 
-function callProvider(group: string, charge?: ProviderCall['charge']): Promise<void> {
-  const estimate = random.between(1, Math.floor(monotonicNs() / PHASE_NS) % 2 === 0 ? 500 : 12_000);
-  const tokens = random.pick([estimate, Math.floor(estimate / 2)]);
-  return payments.run({ group, cost: { tokens: estimate } }, async ({ signal, setCost }) => {
-    const call: ProviderCall = { startedNs: monotonicNs(), takesMs: random.pick([1, 10, 30, 200]), tokens, charge };
+const phase = (): number => Math.floor(monotonicNs() / PHASE_NS);
+
+function drawCost(): Cost {
+  const estimate = random.between(1, phase() % 2 === 0 ? 500 : 12_000);
+  return { estimate, tokens: random.pick([estimate, Math.floor(estimate / 2)]) };
+}
+
+function callProvider(group: string, { estimate, tokens }: Cost, purpose: Purpose = {}): Promise<void> {
+  const { onStart, wait, ...reported } = purpose;
+  return payments.run({ group, cost: { tokens: estimate }, wait }, async ({ signal, setCost }) => {
+    const call: ProviderCall = {
+      startedNs: monotonicNs(),
+      takesMs: random.pick([1, 10, 30, 200]),
+      tokens,
+      ...reported,
+    };
+    onStart?.();
     const response = await post(group, call, signal);
     setCost({ tokens });
     if (response.status !== 429) return;
     const askedNs = monotonicNs();
     await payments.pause(`${Number(response.headers.get('retry-after'))}s`);
     await post('paused', { askedNs, storedNs: monotonicNs() }, null);
+  });
+}
+
+/** All clerks serve one account in each phase, so that its budget runs out. */
+function callWithinBudget(): Promise<void> {
+  const [account, cost] = [phase(), drawCost()];
+  const { tokens } = cost;
+  const budget = locks.limiter(`account:${account}`, { rates: { tokens: BUDGET } });
+  return budget.run({ cost: { tokens }, wait: 0 }, ({ setCost }) => {
+    // A call that the provider's limiter refuses costs the account nothing.
+    setCost({ tokens: 0 });
+    return callProvider('accounts', cost, { account, wait: 1000, onStart: () => setCost({ tokens }) });
   });
 }
 
@@ -54,7 +90,7 @@ async function checkOut({ cart, hold, fate }: Order): Promise<void> {
   let outcome = 'sold';
   try {
     await locks.keyed.withLock(hold, async ({ idempotencyKey }) => {
-      await callProvider('checkout', fate === 'decline' ? undefined : { cart, idempotencyKey });
+      await callProvider('checkout', drawCost(), fate === 'decline' ? {} : { charge: { cart, idempotencyKey } });
       if (fate === 'decline') throw DECLINED;
       if (fate === 'crash') process.kill(process.pid, 'SIGKILL');
     });
@@ -64,9 +100,9 @@ async function checkOut({ cart, hold, fate }: Order): Promise<void> {
   process.send?.({ cart, outcome } satisfies Receipt);
 }
 
-async function runBatch(): Promise<void> {
+async function keepCalling(call: () => Promise<void>): Promise<void> {
   // oxlint-disable-next-line no-unmodified-loop-condition -- the listener of SIGTERM sets it
-  while (!isClosing) await callProvider('batch').catch(() => {});
+  while (!isClosing) await call().catch(() => sleep(REFUSED_PAUSE_MS));
 }
 
 process.on('disconnect', () => process.exit(1));
@@ -77,5 +113,6 @@ process.on('SIGTERM', () => {
 });
 // The first request loads the HTTP client, which takes longer than a limiter's margin.
 await fetch(provider).catch(() => {});
-for (let count = 0; count < BATCH_WORKERS; count++) void runBatch();
+for (let count = 0; count < BATCH_WORKERS; count++) void keepCalling(() => callProvider('batch', drawCost()));
+void keepCalling(callWithinBudget);
 process.stdout.write(`${JSON.stringify({ event: 'ready' })}\n`);

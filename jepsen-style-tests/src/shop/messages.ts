@@ -4,6 +4,8 @@ import type { KeyedHold } from '@lockd/client';
 /** The provider's quota. */
 export const LIMITS = { concurrency: 4, rate: 16, per: 1000, maxHold: '2s' } as const;
 export const TOKENS = { rate: 60_000, per: 2000 } as const;
+/** The budget of each customer account, whose limiter surrounds the provider's. */
+export const BUDGET = { rate: 20_000, per: '1d' } as const;
 
 export interface ClerkSettings {
   readonly endpoints: readonly string[];
@@ -33,6 +35,8 @@ export interface ProviderCall {
   readonly startedNs: number;
   readonly takesMs: number;
   readonly tokens: number;
+  /** Set if the call is paid from the budget of this account. */
+  readonly account?: number | undefined;
   readonly charge?: { readonly cart: number; readonly idempotencyKey: string } | undefined;
 }
 

@@ -24,6 +24,8 @@ export class Provider {
   readonly pauses: PauseReport[] = [];
   /** For each cart, the idempotency keys that have charged it. */
   readonly charges: Map<number, Set<string>> = new Map();
+  /** For each account, the tokens that it has used. */
+  readonly spent: Map<number, number> = new Map();
   /** The charges that repeated an idempotency key. */
   replayCount = 0;
   lateCount = 0;
@@ -85,9 +87,10 @@ export class Provider {
     return isThrottled ? 429 : 200;
   }
 
-  async #call({ startedNs, takesMs, tokens, charge }: ProviderCall): Promise<void> {
+  async #call({ startedNs, takesMs, tokens, account, charge }: ProviderCall): Promise<void> {
     const nowNs = monotonicNs();
     this.#starts.push({ atNs: startedNs, tokens });
+    if (account !== undefined) this.spent.set(account, (this.spent.get(account) ?? 0) + tokens);
     if (charge !== undefined) {
       const keys = this.charges.getOrInsertComputed(charge.cart, () => new Set());
       if (keys.has(charge.idempotencyKey)) this.replayCount += 1;
@@ -104,7 +107,8 @@ export class Provider {
   }
 }
 
-function mostInPeriod(calls: readonly Seen[], periodMs: number, costOf: (call: Seen) => number): number {
+/** Returns the largest sum of costs in any period. `calls` must be in the order of their times. */
+export function mostInPeriod(calls: readonly Seen[], periodMs: number, costOf: (call: Seen) => number): number {
   let [most, sum, first] = [0, 0, 0];
   for (const call of calls) {
     sum += costOf(call);
