@@ -401,8 +401,10 @@ describe('a limiter', () => {
   const costly = program(0, [0, { ...limited, calls: 4, workMs: 100, options: { cost: { tokens: 50_000 } } }]);
   const paused = program(0, [0, { ...limited, calls: 1, event: 'pause' }], [500, { ...limited, calls: 1 }]);
 
-  test('with costs or a pause passes', async () => {
-    for (const each of [costly, paused]) await expect(runProgram(each)).resolves.toBeUndefined();
+  const nested = program(0, [0, { ...limited, calls: 8, inBudget: true }]);
+
+  test('with costs, a pause or a budget around it passes', async () => {
+    for (const each of [costly, paused, nested]) await expect(runProgram(each)).resolves.toBeUndefined();
   });
 
   test.each<[string, Program, (limiter: Limiter) => unknown]>([
@@ -413,6 +415,13 @@ describe('a limiter', () => {
         const run = limiter.run.bind(limiter);
         Object.assign(limiter, { run: (options: object, body: never) => run({ ...options, cost: {} }, body) });
       },
+    ],
+    [
+      'ignores the budget around another',
+      nested,
+      (limiter) =>
+        limiter.name.startsWith('budget') &&
+        Object.assign(limiter, { run: (_: object, body: () => unknown) => body() }),
     ],
     ['ignores `pause`', paused, (limiter) => vi.spyOn(limiter, 'pause').mockResolvedValue()],
   ])('that %s violates "limits of limiters"', async (_, faulty, plant) => {
