@@ -44,9 +44,8 @@ export class Random {
 
   /** One of `items`, which must not be empty. */
   pick<T>(items: readonly T[]): T {
-    const item = items[Math.floor(this.next() * items.length)];
-    if (item === undefined) throw new Error('cannot pick from an empty list');
-    return item;
+    if (items.length === 0) throw new Error('cannot pick from an empty list');
+    return items[Math.floor(this.next() * items.length)] as T;
   }
 
   /** A shuffled copy. */
