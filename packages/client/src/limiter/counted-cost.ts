@@ -17,7 +17,7 @@ export class CountedCost {
    * The `grantedAfter` of the call's permit set. The pool may cover the cost with other sets, but only with newer ones.
    */
   readonly #grantedAfter: Instant;
-  /** The pool that counts the cost. Undefined once the cost has expired, or only the leader's timer can end it. */
+  /** The pool that counts the cost. Undefined once the cost is discarded, has expired, or is left to its `minHold`. */
   #ref: PoolRef | undefined;
   #cost: number;
   /** The latest time at which the call's request is assumed to reach the provider, on the monotonic clock. */

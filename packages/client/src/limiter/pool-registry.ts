@@ -76,8 +76,8 @@ export class PoolRegistry {
   }
 
   /**
-   * Keeps an unused pool until the `minHold` of its set ends. The set must be released then, because its lease alone
-   * would keep the permits taken for a sixth longer.
+   * Keeps an unused pool until the `minHold` of its set ends. The set must be released then, because the leader
+   * adds a grace period of a sixth to every lease, for which the permits would stay taken.
    */
   #beginIdle(ref: PoolRef): void {
     // The callback of a timer that has just fired still runs after `cancel`, so it checks that it is still wanted.

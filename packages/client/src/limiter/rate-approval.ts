@@ -54,11 +54,11 @@ export class RateApproval {
 
   /**
    * Compares the function's real cost for each rate with the amount that is counted. It runs when the function has
-   * ended, and again at each later `setCost`. A lower cost is refunded, but only the first time. A higher cost is
-   * always counted as an excess.
+   * ended, and again at each later `setCost`. A lower cost is refunded, but only the first time. A higher cost, up to
+   * the whole rate, is counted as an excess each time.
    *
-   * If there is an excess, the returned promise resolves once the cluster has received it. `run` awaits that promise,
-   * so that a process which exits right after `run` does not lose the excess.
+   * If there is an excess, the returned promise resolves once the cluster has received it, or that request has failed.
+   * `run` awaits that promise, so that a process which exits right after `run` does not lose the excess.
    */
   end(realCosts: readonly number[]): Promise<unknown> | undefined {
     const nowMs = this.#now.monotonicMs;

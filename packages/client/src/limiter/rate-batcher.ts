@@ -13,7 +13,7 @@ export class RateBatcher implements BatchOwner {
   /** The requests that are not in a batch yet, in the order in which they will be sent. */
   #unsent = new Set<RateRequest>();
   readonly #batches = new Set<RateBatch>();
-  /** The batches that have had to wait for a rate or a pause, and why. While there is one, no new batch is formed. */
+  /** The batches that have had to wait for a rate or a pause, and why. While there is one, only a try forms a new batch. */
   readonly #waitReasons = new Map<RateBatch, WaitReason>();
   #isFlushScheduled = false;
   /**

@@ -3,8 +3,8 @@ import type { Instant } from '../time/clock.ts';
 import { elapsedMs } from '../time/lease-clock.ts';
 
 /**
- * How old a grant of permits, or a read of the pause, may be when a call starts. An older one must be renewed first.
- * Rates with a longer period allow older grants: see `RateLimit.freshMs`.
+ * How old a grant of permits may be when a call starts. An older one must be renewed first. Rates with a longer period
+ * allow older grants: see `RateLimit.freshMs`. A read of the pause, and an approval, are each used for this long too.
  */
 export const FRESH_MS = 1000;
 const MAX_FRESH_MS = 5000;
@@ -114,9 +114,9 @@ export class RateLimit implements RateLimitSpec {
 
   /**
    * Splits the permits for `cost` into chunks, and returns their sizes, largest first. Each chunk is one acquire, and
-   * the lock table can only cancel an acquire as a whole. So the chunks of a named rate double in size, as in 1, 1, 2,
-   * 4, 8. Any refund can then be made by cancelling some of them, to within the size of the first chunk. The option
-   * `rate` has no refunds, so it needs no small chunks.
+   * the lock table can only cancel an acquire as a whole. So the chunks of a named rate halve in size, as in 8, 4, 2,
+   * 1, 1. A first refund can then be made by cancelling some of them, to within the size of the smallest chunk. The
+   * option `rate` has no refunds, so it needs no small chunks.
    */
   chunkSizesFor(cost: number): number[] {
     const permits = this.permitsFor(cost);

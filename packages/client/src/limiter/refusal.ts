@@ -92,8 +92,9 @@ function msUntilFreed(rate: RateLimit, state: NameInfo, cost: number, wallMs: nu
   if (waiterCount === 0 && rate.permitsFor(cost) <= freePermits) return RETRY_SOON_MS;
   const since = holders[0]?.since;
   if (since === undefined) return oldest?.restMs;
-  // A client releases held permits when their `minHold` ends. If that time has passed, the client has probably crashed,
-  // and the permits last until their lease expires. `Math.abs` then makes callers back off by the time already overdue.
+  // The time until the oldest holder's `minHold` ends, when its client releases the permits. If that time is negative,
+  // the client has probably crashed, and the permits last until their lease expires. Callers then wait for as long as
+  // the release is overdue, so that their retries become rarer.
   const heldRestMs = Math.max(RETRY_SOON_MS, Math.abs(Math.min(since - wallMs, 0) + rate.minHoldMs));
   return Math.min(heldRestMs, oldest?.restMs ?? heldRestMs);
 }
