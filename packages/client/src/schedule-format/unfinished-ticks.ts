@@ -119,7 +119,12 @@ export function unfinishedTickOf(keys: readonly string[]): UnfinishedTick | unde
   if (!isTime(next) || !isTime(until)) return undefined;
   const withSteps = runs.find(([, , , , hasSteps]) => hasSteps === true)?.[1];
   const all = rows.flatMap(([type, run, ...fields]) => (type === 'items' && run === withSteps ? itemsOf(fields) : []));
-  const items = all.filter(({ keyId }) => keyId === null || !keys.includes(replacedKey(keyId))).toReversed();
+  // A tick can take over only the failures that were stored before it ran.
+  const laterKeys = keys.slice(
+    0,
+    rows.findIndex(([type, run]) => type === 'run' && run === withSteps),
+  );
+  const items = all.filter(({ keyId }) => keyId === null || !laterKeys.includes(replacedKey(keyId))).toReversed();
   const isReplaced = all.length > 0 && items.length === 0;
   const stepIds = Array.isArray(storedIds) ? textsOf(storedIds) : [];
   const recordsEnd = stepIds.length > 0 || rows.some(([type]) => type === 'items') ? until : undefined;

@@ -130,6 +130,22 @@ test('a later tick that runs the step under the same key takes the failure over'
   expect(await row()).toMatchObject({ state: 'ok', unfinished: [] });
 });
 
+test('a tick that a later one has taken over is listed again if its rerun fails', async () => {
+  const { a, cluster, schedule } = await setUp();
+  let items = [0];
+  schedule(a, MINUTELY, ({ each, scheduledAt }) =>
+    each('bill', items, { id, key: 'march', keep: '62d' }, () => {
+      if (scheduledAt.getTime() === FIRST.getTime()) throw new Error('failed');
+    }),
+  );
+  const unfinished = async () => (await a.listSchedules())[0]?.unfinished;
+  await cluster.advance('70s');
+  expect(await unfinished()).toEqual([]);
+  items = [0, 1];
+  expect(await cluster.advanceUntil(a.rerunSchedule('job', WAIT))).toMatchObject({ outcome: 'failed' });
+  expect(await unfinished()).toEqual([FIRST.getTime()]);
+});
+
 test('force without a tick repeats the latest tick, if that is the one that has failed', async () => {
   const { broken, rerun } = await failedTick();
   broken.clear();
