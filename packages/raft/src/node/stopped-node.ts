@@ -34,9 +34,9 @@ export async function replayLog(
     registry,
     stateMachine,
     // No other work is waiting, so there is no need to yield.
-    turnMs: Number.POSITIVE_INFINITY,
+    sliceMs: Number.POSITIVE_INFINITY,
     nowMs: () => 0,
-    nextTurn: async () => undefined,
+    yieldToEventLoop: async () => undefined,
     counters: { restored: 0, longestRestoreSliceMs: 0 },
   });
   let { index, term } = snapshot?.metadata ?? { index: ZERO_INDEX, term: ZERO_TERM };

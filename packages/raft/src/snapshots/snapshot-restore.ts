@@ -16,20 +16,20 @@ export async function restoreSnapshot(parts: {
   readonly registry: Registry;
   readonly stateMachine: StateMachine;
   /** The restore yields to the event loop after this many milliseconds. */
-  readonly turnMs: number;
+  readonly sliceMs: number;
   readonly nowMs: () => number;
-  readonly nextTurn: () => Promise<void>;
+  readonly yieldToEventLoop: () => Promise<void>;
   readonly counters: Pick<SnapshotCounters, 'restored' | 'longestRestoreSliceMs'>;
 }): Promise<number> {
-  const { storage, registry, stateMachine, turnMs, nowMs, nextTurn, counters } = parts;
+  const { storage, registry, stateMachine, sliceMs, nowMs, yieldToEventLoop, counters } = parts;
   const source = await storage.openSnapshot();
   if (source === undefined) return 0;
-  let turnStartedMs = nowMs();
+  let sliceStartedMs = nowMs();
   // Yield regularly, so that a follower keeps receiving heartbeats during an installation.
-  const inTurn = async <Result>(piece: () => Result): Promise<Result> => {
-    if (nowMs() - turnStartedMs >= turnMs) {
-      await nextTurn();
-      turnStartedMs = nowMs();
+  const inSlice = async <Result>(piece: () => Result): Promise<Result> => {
+    if (nowMs() - sliceStartedMs >= sliceMs) {
+      await yieldToEventLoop();
+      sliceStartedMs = nowMs();
     }
     const startedMs = nowMs();
     const result = piece();
@@ -43,11 +43,11 @@ export async function restoreSnapshot(parts: {
       const chunk = await source.read(offset, SNAPSHOT_CHUNK_BYTES);
       if (chunk.length === 0) throw new StorageError('STORAGE_DAMAGED', 'the snapshot is truncated');
       for (let from = 0; from < chunk.length; from += RESTORE_PIECE_BYTES)
-        await inTurn(() => writer.write(chunk.subarray(from, from + RESTORE_PIECE_BYTES)));
+        await inSlice(() => writer.write(chunk.subarray(from, from + RESTORE_PIECE_BYTES)));
       offset += chunk.length;
     }
-    while (writer.settle !== undefined && !(await inTurn(() => writer.settle?.() ?? true)));
-    await inTurn(() => writer.finish());
+    while (writer.settle !== undefined && !(await inSlice(() => writer.settle?.() ?? true)));
+    await inSlice(() => writer.finish());
     counters.restored += 1;
     return source.byteLength;
   } finally {

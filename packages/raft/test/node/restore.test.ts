@@ -60,9 +60,9 @@ test('a snapshot restore yields to the event loop whenever its time slice is use
     storage: { openSnapshot: async () => source } as Partial<LogStorage> as LogStorage,
     registry: new Registry(),
     stateMachine: stateMachine as StateMachine,
-    turnMs: TURN_MS,
+    sliceMs: TURN_MS,
     nowMs: () => nowMs,
-    nextTurn: async () => {
+    yieldToEventLoop: async () => {
       turnStartedMs = nowMs;
     },
     counters,

@@ -2,7 +2,7 @@ import { allowedBeside } from '@lockd/client/portable';
 import type { Access, NodeConnection } from '../../support/node-connection.ts';
 
 /**
- * The nodes that a command tries in turn: first its endpoints, then the members that those have listed. An endpoint may
+ * The nodes that a command tries in order: first its endpoints, then the members that those have listed. An endpoint may
  * be unable to answer, such as an embedded instance that runs no node. An iteration includes members that are added
  * while it runs.
  */
