@@ -11,6 +11,7 @@ import {
   LIMITS,
   type Order,
   type PauseReport,
+  PRICE,
   type ProviderCall,
   type Receipt,
   TOKENS,
@@ -21,11 +22,6 @@ const BATCH_WORKERS = 6;
 const PHASE_NS = 4e9;
 const REFUSED_PAUSE_MS = 200;
 const DECLINED = new Error('the card was declined');
-
-interface Cost {
-  readonly estimate: number;
-  readonly tokens: number;
-}
 
 interface Purpose extends Pick<ProviderCall, 'account' | 'charge'> {
   readonly wait?: number;
@@ -44,12 +40,9 @@ let isClosing = false;
 
 const phase = (): number => Math.floor(monotonicNs() / PHASE_NS);
 
-function drawCost(): Cost {
+function callProvider(group: string, purpose: Purpose = {}): Promise<void> {
   const estimate = random.between(1, phase() % 2 === 0 ? 500 : 12_000);
-  return { estimate, tokens: random.pick([estimate, Math.floor(estimate / 2)]) };
-}
-
-function callProvider(group: string, { estimate, tokens }: Cost, purpose: Purpose = {}): Promise<void> {
+  const tokens = random.pick([estimate, Math.floor(estimate / 2)]);
   const { onStart, wait, ...reported } = purpose;
   return payments.run({ group, cost: { tokens: estimate }, wait }, async ({ signal, setCost }) => {
     const call: ProviderCall = {
@@ -70,13 +63,13 @@ function callProvider(group: string, { estimate, tokens }: Cost, purpose: Purpos
 
 /** All clerks serve one account in each phase, so that its budget runs out. */
 function callWithinBudget(): Promise<void> {
-  const [account, cost] = [phase(), drawCost()];
-  const { tokens } = cost;
-  const budget = locks.limiter(`account:${account}`, { rates: { tokens: BUDGET } });
-  return budget.run({ cost: { tokens }, wait: 0 }, ({ setCost }) => {
+  const account = phase();
+  const budget = locks.limiter(`account:${account}`, { rates: { credits: BUDGET } });
+  const cost = { credits: PRICE };
+  return budget.run({ cost, wait: 0 }, ({ setCost }) => {
     // A call that the provider's limiter refuses costs the account nothing.
-    setCost({ tokens: 0 });
-    return callProvider('accounts', cost, { account, wait: 1000, onStart: () => setCost({ tokens }) });
+    setCost({ credits: 0 });
+    return callProvider('accounts', { account, wait: 1000, onStart: () => setCost(cost) });
   });
 }
 
@@ -90,7 +83,7 @@ async function checkOut({ cart, hold, fate }: Order): Promise<void> {
   let outcome = 'sold';
   try {
     await locks.keyed.withLock(hold, async ({ idempotencyKey }) => {
-      await callProvider('checkout', drawCost(), fate === 'decline' ? {} : { charge: { cart, idempotencyKey } });
+      await callProvider('checkout', fate === 'decline' ? {} : { charge: { cart, idempotencyKey } });
       if (fate === 'decline') throw DECLINED;
       if (fate === 'crash') process.kill(process.pid, 'SIGKILL');
     });
@@ -113,6 +106,6 @@ process.on('SIGTERM', () => {
 });
 // The first request loads the HTTP client, which takes longer than a limiter's margin.
 await fetch(provider).catch(() => {});
-for (let count = 0; count < BATCH_WORKERS; count++) void keepCalling(() => callProvider('batch', drawCost()));
+for (let count = 0; count < BATCH_WORKERS; count++) void keepCalling(() => callProvider('batch'));
 void keepCalling(callWithinBudget);
 process.stdout.write(`${JSON.stringify({ event: 'ready' })}\n`);

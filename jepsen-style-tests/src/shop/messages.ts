@@ -6,6 +6,8 @@ export const LIMITS = { concurrency: 4, rate: 16, per: 1000, maxHold: '2s' } as 
 export const TOKENS = { rate: 60_000, per: 2000 } as const;
 /** The budget of each customer account, whose limiter surrounds the provider's. */
 export const BUDGET = { rate: 20_000, per: '1d' } as const;
+/** What a call costs its account. Only four fit, so that even a slow run uses budgets up. */
+export const PRICE = 4001;
 
 export interface ClerkSettings {
   readonly endpoints: readonly string[];

@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { monotonicNs, sleep } from '../clock.ts';
-import { LIMITS, type PauseReport, type ProviderCall, TOKENS } from './messages.ts';
+import { LIMITS, type PauseReport, PRICE, type ProviderCall, TOKENS } from './messages.ts';
 
 /** The part of a limiter's margin that it always keeps. A slower request was delayed by a freeze or a busy machine. */
 const MAX_TRAVEL_NS = 0.075 * LIMITS.per * 1e6;
@@ -24,7 +24,7 @@ export class Provider {
   readonly pauses: PauseReport[] = [];
   /** For each cart, the idempotency keys that have charged it. */
   readonly charges: Map<number, Set<string>> = new Map();
-  /** For each account, the tokens that it has used. */
+  /** For each account, the credits that it has spent. */
   readonly spent: Map<number, number> = new Map();
   /** The charges that repeated an idempotency key. */
   replayCount = 0;
@@ -90,7 +90,7 @@ export class Provider {
   async #call({ startedNs, takesMs, tokens, account, charge }: ProviderCall): Promise<void> {
     const nowNs = monotonicNs();
     this.#starts.push({ atNs: startedNs, tokens });
-    if (account !== undefined) this.spent.set(account, (this.spent.get(account) ?? 0) + tokens);
+    if (account !== undefined) this.spent.set(account, (this.spent.get(account) ?? 0) + PRICE);
     if (charge !== undefined) {
       const keys = this.charges.getOrInsertComputed(charge.cart, () => new Set());
       if (keys.has(charge.idempotencyKey)) this.replayCount += 1;
