@@ -7,7 +7,8 @@ info:
     Every node serves this API on its client port. Every request is safe to repeat. After status 503 or no response,
     send the same request to any node.
 
-    Later versions may add fields to responses. Unknown fields in requests get status 400.
+    Later versions may add fields to responses. Unknown fields in requests get status 400. A wrong path gets 404, and a
+    wrong method 405.
   license:
     name: Apache-2.0
     identifier: Apache-2.0
@@ -26,6 +27,10 @@ paths:
       description: |
         If the key already holds the lock, a repeat extends it and returns the same fencing token. If the key waits, a
         repeat keeps its place in the queue and restarts `waitMs`. If you give up, send a release.
+
+        If the connection of a waiting request closes, the request keeps its place in the queue until `waitMs` ends, but
+        is skipped whenever the lock becomes free. Repeat the request within that time to continue from the same place.
+        A client that closes its sending side after the request, as `nc -N` does, gets 503 instead of waiting.
       requestBody:
         required: true
         content:
@@ -89,7 +94,7 @@ paths:
     get:
       operationId: inspect
       summary: Show the holders and waiters of a lock
-      description: The read is linearizable. A free lock has no holders. The response never contains a key.
+      description: The read is linearizable. A free lock has no holders. The response never contains a key. HEAD returns only the headers.
       parameters:
         - name: name
           in: query
