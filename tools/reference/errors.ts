@@ -9,8 +9,9 @@ const DESCRIPTIONS: Record<(typeof ERROR_CODES)[number], readonly string[]> = {
     'Try again later, or pass a `wait`. `error.holder` identifies a holder. `error.because` is `holder`, `waiter` (others are queued), or the kind of reservation that blocks the name: `minHold` (after `minHold` or a forced release), `delay` (after `lockDelay`) or `break` (another name of the same `acquireAll` was stolen). `error.retryAfterMs` is the remaining time of a reservation.',
   ],
   LOCKD_WAIT_TIMEOUT: [
-    'The lock was not granted within `wait`.',
-    'The message and `error.holder` identify a recent holder, and [`lockd why`](../operate/inspecting.md#who-holds-this-lock) shows the current one. The error has a `cause` if the [cluster did not respond](../guides/connecting.md#tell-an-outage-from-a-busy-lock). If its `outcome` is `unknown`, the lock may have been granted at that very moment, and the SDK then releases it.',
+    'A call has waited for longer than its `wait`, or a tick is too old to run.',
+    'For a lock, the message and `error.holder` identify a recent holder, and [`lockd why`](../operate/inspecting.md#who-holds-this-lock) shows the current one. The error has a `cause` if the [cluster did not respond](../guides/connecting.md#tell-an-outage-from-a-busy-lock). If its `outcome` is `unknown`, the lock may have been granted at that very moment, and the SDK then releases it.',
+    'A schedule reports this code for a tick that no instance could start within `catchUp`, and for an unfinished [batch](../guides/batches.md) that is older than its `keep`. Follow the message in those cases.',
   ],
   LOCKD_LOST: [
     'The lock ended without a release.',
@@ -18,27 +19,29 @@ const DESCRIPTIONS: Record<(typeof ERROR_CODES)[number], readonly string[]> = {
   ],
   LOCKD_STALE_TOKEN: [
     'The [database fence](../guides/fencing.md) has seen a larger fencing token for this lock.',
-    "There has been a later holder, and nothing was written. Roll back, and acquire the lock again. If every new holder gets this error, the cluster's fencing tokens have fallen: [recover it with `--above`](../operate/backup.md#fencing-tokens-of-a-new-cluster).",
+    "There has been a later holder, and nothing was written. Roll back, and acquire the lock again. If every new holder gets this error, the cluster's fencing tokens have fallen: [recover it with `--above`](../operate/recovery.md#fencing-tokens-of-a-new-cluster).",
   ],
   LOCKD_NOT_HELD: [
     'The lock was already released, or has ended.',
-    'Acquire it again. If a `signal` has this reason, its [function has thrown](../reference/calls.md#the-signal-after-a-throw). For a [keyed lock](../guides/keyed-locks.md), the key holds nothing, or its lock has ended: acquire with a new key.',
+    'Acquire it again. If a `signal` has this reason, its [function has thrown](../guides/locks.md#parallel-work-with-promiseall). For a [keyed lock](../guides/keyed-locks.md), the key holds nothing, or its lock has ended: acquire with a new key.',
   ],
   LOCKD_SELF_DEADLOCK: [
     'The caller already holds the name, and would wait for itself.',
-    'Share the lock with [`reentrant: lock`](../guides/locks.md#re-entry), or release it first.',
+    'Share the lock with [`reentrant: lock`](../guides/locks.md#re-entry), or release it first. If the caller does not hold the lock, it has [inherited the async context](../guides/locks.md#inherited-async-context) of the holder.',
   ],
   LOCKD_DEADLOCK: [
     'Several callers have waited for each other for 3 s, and this was the newest of their requests.',
     "Release the caller's locks, then try again. `error.cycle` lists the names involved that the caller may see. To avoid [deadlocks](../guides/locks.md#deadlocks), always take locks in the same order, or all at once with `acquireAll`.",
   ],
   LOCKD_CONFLICT: [
-    'The current state of the lock does not allow the call.',
+    'The current state of the lock or schedule does not allow the call.',
     [
       '- `upgrade()` fails while the lock has other holders.',
       '- `downgrade()` fails while a re-entry shares the lock.',
+      '- An exclusive call with `reentrant` fails if the held lock is shared.',
       '- `pauseSchedule()` fails for a schedule that is already paused.',
-      '- A command of the Redis adapter fails on another kind of lock, or on only some names of a lock.',
+      '- `rerunSchedule()` fails if the schedule is paused, or the tick has succeeded or is not recorded. The rerun itself fails at a step of `each` that the failed run did not have.',
+      '- A command of the Redis adapter fails on another kind of lock, or on only some names of a lock. The adapter also reports this code if a late command finds that the name has another holder.',
     ].join('\n'),
   ],
   LOCKD_KIND_MISMATCH: [

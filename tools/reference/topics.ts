@@ -12,7 +12,7 @@ export const MODULES: Record<string, Topic> = {
     page: 'lockd.md',
     title: 'lockd (embed)',
     introduction:
-      'The module `lockd` runs the lock service inside your application. Most programs need only [`embed`](#embed), which returns a [client](client/lock-client.md) with `withLock`, `schedule` and all other calls. [Choosing a setup](../start/choosing.md) shows which options your platform needs.',
+      'The module `lockd` runs the lock service inside your application. Most programs need only [`embed`](#embed), which returns a [client](client/lock-client.md) with `withLock`, `schedule` and all other calls. [Choosing a setup](../deploy/choosing.md) shows which options your platform needs.',
     first: ['embed', 'EmbedOptions', 'EmbeddedClient', 'EmbeddedCloseOptions', 'EmbeddedCluster', 'createNode'],
   },
   'lockd/client': {
@@ -23,19 +23,19 @@ export const MODULES: Record<string, Topic> = {
   'lockd/fastify': {
     page: 'fastify.md',
     introduction:
-      'This module adds a client to Fastify, and closes it at shutdown. See the [web service](../guides/web-service.md), and the [rules of the shutdown](../reference/frameworks.md).',
+      'This module adds a client to Fastify, and closes it at shutdown. See the [web service](../guides/web-service.md), and the [rules of the shutdown](../guides/shutdown.md#rules).',
     first: ['lockdPlugin', 'LockdPluginOptions'],
   },
   'lockd/nestjs': {
     page: 'nestjs.md',
     introduction:
-      'This module lets NestJS inject a client, and closes it at shutdown. See the [guide to NestJS](../guides/nestjs.md), and the [rules of the shutdown](../reference/frameworks.md).',
+      'This module lets NestJS inject a client, and closes it at shutdown. See the [guide to NestJS](../guides/nestjs.md), and the [rules of the shutdown](../guides/shutdown.md#rules).',
     first: ['LockdModule', 'LockdModuleOptions'],
   },
   'lockd/shutdown': {
     page: 'shutdown.md',
     introduction:
-      'This module closes your HTTP servers and then a client, in Express, Hono, Koa, Next.js or plain Node.js, and ends the process after a signal. See the [guide](../guides/shutdown.md#any-other-application), and the [rules of the shutdown](../reference/frameworks.md).',
+      'This module closes your HTTP servers and then a client, in Express, Hono, Koa, Next.js or plain Node.js, and ends the process after a signal. See the [guide](../guides/shutdown.md).',
     first: ['createShutdown', 'CreateShutdownOptions', 'exitOnSignals', 'ExitOptions'],
   },
   'lockd/fencing': {
