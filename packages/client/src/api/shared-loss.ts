@@ -1,6 +1,10 @@
 /**
  * A call that would share a lock of its caller also shares the loss of that lock. A new grant would give the former
  * holder a larger fencing token, with which it could write what it read before the loss.
+ *
+ * That applies to a call with `reentrant`, and to a shared call without `background` inside a shared lock, even if it
+ * is a try. All other calls are independent of the enclosing lock: other names, exclusive calls, an overlapping
+ * `withAll`, further permits, Web Locks, inner schedules and Redis locks.
  */
 import type { RequestHost } from '../locks/request-host.ts';
 import type { RequestSpec } from '../locks/request-spec.ts';

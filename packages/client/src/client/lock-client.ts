@@ -157,8 +157,9 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Tries to acquire a lock: once by default, or for as long as the `wait` option allows. Resolves with undefined if
-   * the lock is busy. Other failures reject as in `acquire`. To learn what blocks the lock, call `acquire` with
-   * `wait: 0`, whose LOCKD_BUSY has `holder`, `because` and `retryAfterMs`.
+   * the lock is busy. So does a call that was already queued when an outage began, if its `wait` ends before the
+   * session expires. Other failures reject as in `acquire`. To learn what blocks the lock, call `acquire` with `wait:
+   * 0`, whose LOCKD_BUSY has `holder`, `because` and `retryAfterMs`.
    *
    * @example
    * ```ts
@@ -203,7 +204,8 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Atomically acquires several exclusive locks under one fencing token. It holds none of them while it waits, so the
-   * order of the names cannot cause a deadlock.
+   * order of the names cannot cause a deadlock. It needs at least one name, and does not support `steal` and
+   * `reentrant`.
    *
    * @example
    * ```ts
@@ -328,9 +330,11 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Gives each item of a list, such as a tenant, one owner among the instances that make this call, in equal shares. The
-   * owner runs `body` under the lock `name/ID`, which is called its `term`. `body` must run until `term.signal` aborts,
-   * and then return. That happens when the item moves, leaves the list or loses its lock, and at `close()`.
+   * Gives each item of a list, such as a tenant, one owner among the instances that make this call, in equal shares.
+   * The owner runs `body` under the lock `name/ID`, which is called its `term`. `body` must run until `term.signal`
+   * aborts, and then return. That happens when the item moves, leaves the list or loses its lock, and at `close()`.
+   * Before a move, the abort waits up to 30 s for a `once` or `cronJob` job of `body`. An election named `name/ID`
+   * takes the same lock, so a deploy can replace one election for each item with a spread.
    *
    * If `body` throws, or returns before the abort, `onError` gets the error. The item then runs again after 1 to 30 s,
    * or earlier on another instance.
@@ -361,7 +365,7 @@ export class LockClient implements AsyncDisposable {
    * runs the job, with the same `idempotencyKey`.
    *
    * Jobs with the same name share one lock, so they run one at a time even if their keys differ. To run them in
-   * parallel, put the key in the name.
+   * parallel, put the key in the name. For a list, use `each` of `schedule`.
    *
    * The job is not recorded as done if `body` throws. It is also not recorded, and `once` rejects with a `LockLost`, if
    * the job is interrupted: its lock is lost, an enclosing lock whose `signal` was read is lost, or `close()` aborts a
@@ -443,6 +447,8 @@ export class LockClient implements AsyncDisposable {
    * Hides a schedule that you have removed from the listing and its alerts, until it next starts or runs. It stops
    * nothing: call `stop()` on every instance first. Waits for the schedule's lock as `acquire` does. Resolves with
    * false if the cluster has no records of such a schedule, and otherwise with true, also if it was forgotten before.
+   * It fails while the schedule is paused. The records stay, so a schedule that returns catches up as usual, but
+   * reports no missed ticks.
    *
    * Rejects with LOCKD_DEADLOCK inside the scheduled function. In a browser, that is not detected, and the wait times
    * out.
@@ -458,8 +464,10 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Asks the instances that have the schedule `name` to run a failed tick again. `each` then skips its finished items.
-   * This client needs no such schedule, and the request outlasts it, deploys and one crash. The function gets the tick's
-   * own `scheduledAt`, but reads today's list. A failure of the run is its outcome and a warning, and not for `onError`.
+   * This client needs no such schedule, and the request outlasts it, deploys and one crash. The function gets the
+   * tick's own `scheduledAt`, but reads today's list. A failure of the run is its outcome and a warning, and not for
+   * `onError`. The rerun waits for a running tick, and equal requests merge. After `unref()`, an instance checks for
+   * requests only once a minute.
    *
    * Rejects with LOCKD_CONFLICT if the tick has succeeded or is not recorded, if the records of its finished items have
    * expired, or if the schedule is paused. Rejects with LOCKD_UNSUPPORTED if its instances take no requests, and with
@@ -476,7 +484,7 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Pauses a schedule on all instances, and resolves with the end of the pause. It first waits for a run to end. Ticks
-   * of the pause are skipped, without `onError`. A `runNow()` waits, and runs afterwards.
+   * of the pause are skipped, without `onError`. An interrupted tick, and a `runNow()`, run afterwards.
    *
    * Rejects with LOCKD_INVALID if no such schedule is listed, with LOCKD_CONFLICT if it is already paused, and with
    * LOCKD_DEADLOCK inside the scheduled function.

@@ -8,7 +8,8 @@ import type { Connection, ConnectionHandler, Transport } from './transport.ts';
 /**
  * TLS settings for `wss://` in Node.js. Values are PEM, as strings or bytes. Browsers use their own settings. Each
  * connection reads the properties again, so getters can supply renewed certificates. If a getter throws, that
- * connection fails, and the client tries again.
+ * connection fails, and the client tries again. Do not copy an object with getters by `...`, which calls them only
+ * once.
  */
 export interface TlsOptions {
   /**

@@ -80,11 +80,13 @@ export class Election {
   /**
    * Waits until this client is elected, then calls `lead` with the election's lock, called `term` here. `lead` must
    * return when `term.signal` aborts, because another client may then lead with a larger fencing token. After such a
-   * loss, this client becomes a candidate again.
+   * loss, this client becomes a candidate again. A candidate keeps trying through an outage, and while the cluster
+   * refuses it.
    *
-   * If `lead` throws, the term ends and `onError` gets the error. This client becomes a candidate again after 1 s, which
-   * doubles up to 30 s while the errors go on. The loss of the term is no such error, also not as the cause of another
-   * error, or as the `StaleToken` of the lost term.
+   * If `lead` throws, the term ends and `onError` gets the error. This client becomes a candidate again after 1 s,
+   * which doubles up to 30 s while the errors go on. The loss of the term is no such error, also not as the cause of
+   * another error, or as the `StaleToken` of the lost term. Nor is an `AbortError` without a cause, once `term.signal`
+   * has aborted.
    *
    * To resign, finish all work, `await term.release()`, and return: `run` resolves with the result. If `lead` returns
    * while this client still leads, the term ends too. If it has never read `term.signal`, its work may go on beside the

@@ -1,7 +1,7 @@
 /**
- * Implements `keyed.withLock`. The users of a keyed lock exclude each other through an ordinary lock, which the function
- * gets under the keyed lock's names. Its fencing token lies between that of the keyed lock and that of any later holder,
- * so a fence also separates two users of one keyed lock.
+ * Implements `keyed.withLock`. The users of a keyed lock exclude each other through an ordinary lock,
+ * `NAME/use/IDEMPOTENCY_KEY`, which the function gets under the keyed lock's names. Its fencing token lies between that
+ * of the keyed lock and that of any later holder, so a fence also separates two users of one keyed lock.
  */
 
 import type { ClientParts } from '../api/acquiring.ts';

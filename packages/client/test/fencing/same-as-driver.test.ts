@@ -1,6 +1,6 @@
 /**
- * Runs generated functions in `fence.transaction` and in a plain transaction, and compares what they get. The known
- * differences are in docs/reference/fencing.md.
+ * Runs generated functions in `fence.transaction` and in a plain transaction, and compares what they get. The comments
+ * of `PgTransaction` and `MysqlTransaction` list the known differences.
  */
 import { isRetryable, sqlFence } from '@lockd/client/fencing';
 import * as fc from 'fast-check';

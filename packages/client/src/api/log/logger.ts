@@ -3,8 +3,12 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
 /**
- * Receives lockd's log. Each entry has a message and optional structured fields. You can pass `console`, or a logger
- * of pino, Fastify or winston.
+ * Receives lockd's log. Each entry has a message and optional structured fields. You can pass `console`, or a logger of
+ * pino, Fastify or winston.
+ *
+ * lockd calls any other logger as `log.info(message, fields)`, so wrap one that expects the fields first. A field that
+ * the logger already has gets the prefix `lockd_`, except in a child logger of winston, where lockd's value replaces
+ * it. If the logger throws, a warning becomes a process warning.
  */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;
