@@ -154,7 +154,7 @@ describe('the README and the guides, as written', () => {
     }
   });
 
-  test('the example tests in docs/guides/testing.md and batches.md pass as written', async () => {
+  test('the example tests in docs/guides/testing.md pass as written', async () => {
     const file = join(ROOT, `packages/lockd/try-${process.pid}.test.mjs`);
     const page = readPage('docs/guides/testing.md');
     writeFileSync(file, block(page, 'js', 'testCluster'));
@@ -163,7 +163,7 @@ describe('the README and the guides, as written', () => {
       expect(stdout).toMatch(/^# pass 2$/m);
       writeFileSync(file, block(page, 'js', 'remind'));
       await execute(process.execPath, [file]);
-      writeFileSync(file, block(readPage('docs/guides/batches.md'), 'js', 'testCluster'));
+      writeFileSync(file, block(page, 'js', 'scheduleInvoices'));
       expect((await execute(process.execPath, ['--test-reporter=tap', file])).stdout).toMatch(/^# pass 1$/m);
     } finally {
       rmSync(file);
