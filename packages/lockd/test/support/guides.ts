@@ -7,7 +7,6 @@ import { LockdError } from '@lockd/client';
 export const GUIDES: URL = new URL('../../../../docs/guides/', import.meta.url);
 export const SNIPPETS: readonly { readonly page: string; readonly code: string }[] = [
   ...readdirSync(GUIDES),
-  '../reference/calls.md',
   '../reference/jobs.md',
   '../reference/batches.md',
 ].flatMap((page) =>

@@ -528,7 +528,7 @@ test('the recipe for a busy lock hides neither the timeout of an inner lock nor 
   await expect(report()).rejects.toMatchObject({ cause: { code: 'LOCKD_NO_QUORUM' } });
 });
 
-test('calls fail in an outage as the reference of lock calls states', { tags: 'thorough' }, async () => {
+test('calls fail in an outage as the guide to connecting states', { tags: 'thorough' }, async () => {
   await using cluster = await testCluster();
   const [client, holder] = await twoClients(cluster);
   const codesOf = (call: Promise<unknown>) =>

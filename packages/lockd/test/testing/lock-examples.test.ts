@@ -1,12 +1,10 @@
-/** Runs the short examples of the locks guide and its reference, as they are printed there. */
+/** Runs the short examples of the locks guide, as they are printed there. */
 import { readFileSync } from 'node:fs';
 import { compileFunction } from 'node:vm';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { testCluster } from '../../src/testing/index.ts';
 
-const PAGE = ['guides/locks.md', 'reference/calls.md']
-  .map((page) => readFileSync(new URL(`../../../../docs/${page}`, import.meta.url), 'utf8'))
-  .join('\n');
+const PAGE = readFileSync(new URL('../../../../docs/guides/locks.md', import.meta.url), 'utf8');
 
 async function setUp() {
   const cluster = await testCluster();
