@@ -5,8 +5,9 @@ import type { RateLimit } from './rate-limit.ts';
 
 /**
  * Acquires permits for an excess, which is what a call has cost beyond its estimate. If the rate is used up, the
- * acquire waits in the semaphore's queue, and so delays later calls. Resolves when the acquire is granted, is queued or
- * has failed, and at the latest after the client's `releaseTimeout`.
+ * acquire waits in the semaphore's queue, and so delays later calls. If the process ends during that wait, the excess
+ * is not counted. Resolves when the acquire is granted, is queued or has failed, and at the latest after the client's
+ * `releaseTimeout`.
  */
 export function countExcess(context: LimiterContext, rate: RateLimit, excess: number): Promise<void> {
   const { parts, waitingExcesses } = context;

@@ -61,7 +61,11 @@ export class RateLimit implements RateLimitSpec {
    * expired.
    */
   readonly isTimedByLeader: boolean;
-  /** The total cost for which one client requests permits at once. Further calls wait in its backlog. */
+  /**
+   * The total cost for which one client requests permits at once. Further calls wait in its backlog. If the client's
+   * machine vanishes, these requests can still be granted until its session expires, which wastes that much of the
+   * rate.
+   */
   readonly maxRequestedCost: number;
 
   constructor({ key, wireName, count, perMs, defaultCost }: RateLimitSpec) {
