@@ -5,15 +5,12 @@ import { compileFunction } from 'node:vm';
 import { LockdError } from '@lockd/client';
 
 export const GUIDES: URL = new URL('../../../../docs/guides/', import.meta.url);
-export const SNIPPETS: readonly { readonly page: string; readonly code: string }[] = [
-  ...readdirSync(GUIDES),
-  '../reference/jobs.md',
-  '../reference/batches.md',
-].flatMap((page) =>
-  [...readFileSync(new URL(page, GUIDES), 'utf8').matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => ({
-    page,
-    code,
-  })),
+export const SNIPPETS: readonly { readonly page: string; readonly code: string }[] = readdirSync(GUIDES).flatMap(
+  (page) =>
+    [...readFileSync(new URL(page, GUIDES), 'utf8').matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => ({
+      page,
+      code,
+    })),
 );
 
 /** Runs the snippet that contains `text`, with `globals` for its imports and free variables, and returns `result`. */

@@ -319,8 +319,8 @@ test.each([
 );
 
 describe('the batch recipes', () => {
-  /** Three customers. The first request of `failing` is declined. */
-  async function shop(failing: string) {
+  /** Three customers. The first request of `failing` fails with this HTTP status. */
+  async function shop(failing: string, status = 402) {
     const cluster = await testCluster({ startDate: '2027-03-01T02:59:59Z' });
     onTestFinished(() => cluster.close());
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
@@ -331,7 +331,7 @@ describe('the batch recipes', () => {
     const effects: string[] = [];
     const failures = new Set([failing]);
     const effect = async (what: string) => {
-      if (failures.delete(what)) throw new Error('declined');
+      if (failures.delete(what)) throw Object.assign(new Error('declined'), { status });
       effects.push(what);
     };
     const customers = [1, 2, 3].map((id) => ({ id }));
@@ -351,19 +351,16 @@ describe('the batch recipes', () => {
       activeCustomers: () => customers,
       payments: { charge: (id: number) => effect(`charge ${id}`) },
       sendReceipt: (id: number) => effect(`receipt ${id}`),
-      sendInvoice: ({ id }: { id: number }) => effect(`invoice ${id}`),
-      db: {
-        tenants: () => [{ id: 'a' }, { id: 'b' }],
-        users: (tenant: { id: string }) => [{ id: 1, domain: tenant.id }],
-        countDigests: () => effects.length,
-      },
-      sendDigest: ({ id, domain }: { id: number; domain: string }) => effect(`digest ${id}@${domain}`),
+      allUsers: () => customers,
+      db: { countDigests: () => effects.length },
+      sendDigest: ({ id }: { id: number }) => effect(`digest ${id}`),
       sendSummary: (count: number) => effect(`summary ${count}`),
       console: { log() {}, error: (...args: unknown[]) => logged.push(args) },
     };
     const jumpTo = (date: string) => cluster.setDate(`2027-${date}Z`).then(() => cluster.advance('3s'));
     const start = (text: string, more = {}) => run(text, { ...globals, ...more }).then(() => cluster.advance('2s'));
     return {
+      cluster,
       effects,
       effect,
       logged,
@@ -373,15 +370,19 @@ describe('the batch recipes', () => {
     };
   }
 
-  test.each([
-    ['LIMIT 500', 'charge 2', ['charge 1', 'charge 3', 'charge 2']],
-    ['let failures', 'invoice 2', ['invoice 1', 'invoice 3', 'invoice 2']],
-  ])('with "%s" repeat only "%s" in a retry after three weeks', async (text, failing, expected) => {
-    const { effects, start, jumpTo, retry } = await shop(failing);
-    await start(text);
+  test('with PostgreSQL repeat only the declined charge in a retry after three weeks', async () => {
+    const { effects, start, jumpTo, retry } = await shop('charge 2');
+    await start('LIMIT 500');
     await jumpTo('03-22T12:00:00');
     await retry();
-    expect(effects).toEqual(expected);
+    expect(effects).toEqual(['charge 1', 'charge 3', 'charge 2']);
+  });
+
+  test('with PostgreSQL retry a charge that has met an outage', async () => {
+    const { cluster, effects, logged, start } = await shop('charge 2', 503);
+    await start('LIMIT 500');
+    await cluster.advance('15s');
+    expect([effects, logged]).toEqual([['charge 1', 'charge 3', 'charge 2'], []]);
   });
 
   test('with two actions send only the failed receipt on the next day', async () => {
@@ -391,18 +392,18 @@ describe('the batch recipes', () => {
     expect(effects).toEqual([1, 2, 3].flatMap((id) => [`charge ${id}`, `receipt ${id}`]));
   });
 
-  test('with nested lists serve every tenant despite a failure, and send one summary after the retry', async () => {
-    const { effects, start, jumpTo, retry } = await shop('digest 1@a');
-    await start('usersOfAllTenants');
+  test('with two steps serve every user despite a failure, and send one summary after the retry', async () => {
+    const { effects, start, jumpTo, retry } = await shop('digest 1');
+    await start('allUsers');
     await jumpTo('03-01T05:59:59');
     await retry().then(retry);
-    expect(effects).toEqual(['digest 1@b', 'digest 1@a', 'summary 2']);
+    expect(effects).toEqual(['digest 2', 'digest 3', 'digest 1', 'summary 3']);
   });
 
-  test('with PostgreSQL log the rejection and the failed IDs, and charge again in April', async () => {
+  test('with PostgreSQL log a declined charge without retrying it, and charge again in April', async () => {
     const { effects, logged, start, jumpTo } = await shop('charge 2');
     await start('LIMIT 500');
-    expect(logged).toEqual([[expect.any(AggregateError)], [new Error('declined'), 'IDs: 2']]);
+    expect(logged).toMatchObject([[{ failures: [{ ids: ['2'], isPermanent: true }] }, { name: 'billing' }]]);
     await jumpTo('04-01T01:59:59');
     expect(effects).toEqual(['charge 1', 'charge 3', 'charge 1', 'charge 2', 'charge 3']);
   });
@@ -435,7 +436,7 @@ describe('the batch recipes', () => {
 });
 
 test('the recipe for a file yields its lines, without the empty ones', async () => {
-  const path = new URL('../reference/batches.md', GUIDES);
+  const path = new URL('recipes.md', GUIDES);
   const lines = await run<AsyncIterable<string>>('linesOf', { open, path }, 'linesOf(path)');
   const read: string[] = [];
   for await (const line of lines) read.push(line);
