@@ -28,7 +28,7 @@ const SECURITY = 'docs/operate/security.md';
 const BACKUP = 'docs/operate/backup.md';
 const VMS = 'docs/deploy/vms.md';
 const MONITORING = 'docs/operate/monitoring.md';
-const SCHEDULERS = 'docs/guides/other-schedulers.md';
+const SHELL_COMMANDS = 'docs/guides/shell-commands.md';
 const BACKUPS = '/mnt/backups/lockd';
 const SYSTEM_PATH = /(?:10\.0\.0\.(\d):)?(\/(?:etc|var\/lib|mnt|opt|usr\/local)\/)/g;
 const FOLDERS = ['etc', 'var/lib', 'mnt/backups', 'usr/local/bin', 'opt/shop', 'tmp'];
@@ -165,7 +165,7 @@ function cronCommandOf(file) {
 /** Runs the guide's cron job on two machines. `adapt` makes the guide's changes for the setup. */
 async function expectCronJobToRunOnce(fleet, adapt = (file) => file) {
   // A fixed date keeps the key the same if the test runs at midnight.
-  const file = adapt(block(SCHEDULERS, 'lockd run')).replace('date -u', 'date -u -d 2027-03-01');
+  const file = adapt(block(SHELL_COMMANDS, 'lockd run')).replace('date -u', 'date -u -d 2027-03-01');
   const outputs = [];
   for (const machine of [1, 2]) {
     fleet.save(machine, '/usr/local/bin/backup.sh', '#!/bin/sh\necho ran');
@@ -390,8 +390,8 @@ describe('the recipes for operators', { timeout: 5 * HANG_MS }, () => {
     expect(backupsOf(fleet)).toHaveLength(2);
     await expectCronJobToRunOnce(fleet, (file) =>
       file
-        .replace('/etc/lockd/lockd.env', span(SCHEDULERS, '/etc/shop'))
-        .replace('\n', `:${span(SCHEDULERS, '/opt/')}\n`),
+        .replace('/etc/lockd/lockd.env', span(SHELL_COMMANDS, '/etc/shop'))
+        .replace('\n', `:${span(SHELL_COMMANDS, '/opt/')}\n`),
     );
   });
 });

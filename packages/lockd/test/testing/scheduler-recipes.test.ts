@@ -41,18 +41,6 @@ function startRecipe(
   runInThisContext(`(require, locks, sendInvoices) => { ${code} }`)(require, client, sendInvoices);
 }
 
-test('the coordinator for node-cron’s `distributed` lets one of two processes run each tick', async () => {
-  await using cluster = await testCluster();
-  const sent: string[] = [];
-  for (const tick of TICKS.flatMap((each) => [each, each])) {
-    startRecipe('distributed: true', await cluster.connect(), tick, (date) => sent.push(date.toISOString()));
-    await vi.advanceTimersByTimeAsync(3000);
-    await cluster.advance(10);
-    await vi.advanceTimersByTimeAsync(10);
-  }
-  expect(sent).toEqual(TICKS);
-});
-
 describe.each(['node-cron', 'node-schedule', 'cron', 'croner'])('the recipe for %s', (library) => {
   const start = startRecipe.bind(undefined, `from '${library}'`);
 
