@@ -402,9 +402,9 @@ describe.each(firstUnlessFull([12, 11, 10]))('NestJS %i', (major) => {
     });
   });
 
-  test.runIf(major >= 11)("the reference's recipe closes a microservice, the client, and the pools", FULL, async () => {
+  test.runIf(major >= 11)("the guide's recipe closes a microservice, the client, and the pools", FULL, async () => {
     const [, recipe] = /^```ts\n\/\/ src\/root.module.ts\n(.*?)^```/ms.exec(
-      readFileSync(join(root, 'docs/reference/frameworks.md'), 'utf8'),
+      readFileSync(join(root, 'docs/guides/nestjs.md'), 'utf8'),
     );
     await project.compile({ 'root.module.cts': recipe.replace('module.js', 'module.cjs') }, '--noImplicitAny', 'false');
     await expectMicroserviceToStopFirst(await project.start({ microservice: 'alone' }));

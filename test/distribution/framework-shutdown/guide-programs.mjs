@@ -25,7 +25,6 @@ function fileOf(page, name, edits = {}) {
 }
 
 const WEB_SERVICE = 'docs/guides/web-service.md';
-const REFERENCE = 'docs/reference/frameworks.md';
 const NESTJS = 'docs/guides/nestjs.md';
 
 export const fastifyStartFlags = () =>
@@ -80,7 +79,7 @@ function fastify() {
 
 function nestjs() {
   const withWhole = { 'import ': "import whole from './whole-nestjs.cjs';\n$&" };
-  const [closeSockets] = Object.values(fileOf(REFERENCE, 'src/main.ts, before app.listen()'));
+  const [closeSockets] = Object.values(fileOf(NESTJS, 'src/main.ts, before app.listen()'));
   return {
     ...fileOf(NESTJS, 'src/app.module.ts', {
       ...withWhole,

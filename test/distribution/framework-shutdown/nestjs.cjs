@@ -25,7 +25,7 @@ async function startServer() {
   await app.enableShutdownHooks().listen(port, '127.0.0.1');
 }
 
-/** root.module.cjs is the recipe in docs/reference/frameworks.md. */
+/** root.module.cjs is the recipe in docs/guides/nestjs.md. */
 async function startMicroservice() {
   const app = await NestFactory.createMicroservice(require('./root.module.cjs').RootModule, { ...transport, logger });
   await app.enableShutdownHooks().listen();

@@ -6,7 +6,8 @@ const KEEP_ALIVE_MS = 100;
 
 /**
  * Ends each connection after its response. `closeIdleConnections()` or another `server.close()` would cut a response
- * that has ended but is still being sent.
+ * that has ended but is still being sent. Node.js adds about a second to `keepAliveTimeout`, so a connection whose
+ * response was already pending can stay open for that long. `PendingResponses`, which NestJS lacks, prevents that.
  */
 export function endKeepAlive(server: Server): void {
   server.prependListener('request', (request, response) => {
