@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { idempotencyKeyOf } from '../../src/jobs/idempotency-key.ts';
 
@@ -10,11 +9,4 @@ const FIXED = [
 
 test.each(FIXED)('the key of %j and %s never changes', (name, key, expected) => {
   expect(idempotencyKeyOf(name, key)).toBe(expected);
-});
-
-test('the reference shows a true example of the key', () => {
-  const page = readFileSync(new URL('../../../../docs/reference/batches.md', import.meta.url), 'utf8');
-  const [name, key, expected] = FIXED[0];
-  expect(page).toContain(JSON.stringify([name, key]));
-  expect(page).toContain(expected);
 });

@@ -1,17 +1,18 @@
-/** Runs the recipes of the jobs reference, as they are printed there. */
+/** Runs the manual's recipes for schedules, as they are printed there. */
 import { readFileSync } from 'node:fs';
 import { compileFunction } from 'node:vm';
 import { connect } from '@lockd/client';
 import { until } from '@lockd/testkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { GUIDES } from '../support/guides.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { runMain } from '../support/run-main.ts';
 import { setUp } from './schedule-fixture.ts';
 
-const PAGE = readFileSync(new URL('../../../../docs/reference/jobs.md', import.meta.url), 'utf8');
+const PAGES = ['schedules.md', 'recipes.md'].map((page) => readFileSync(new URL(page, GUIDES), 'utf8')).join('');
 
 function codeOf(title: string, language: string): string {
-  return PAGE.split(`### ${title}\n`)[1]?.split(`\`\`\`${language}\n`)[1]?.split('\n```')[0] ?? expect.fail(title);
+  return PAGES.split(`## ${title}\n`)[1]?.split(`\`\`\`${language}\n`)[1]?.split('\n```')[0] ?? expect.fail(title);
 }
 
 function run(title: string, scope: object, result = ''): unknown {
@@ -22,7 +23,7 @@ test('a job that is paused by a flag does no work, and stays ok', async () => {
   const { cluster, a, jumpTo } = await setUp();
   const paused = { rowCount: 1 };
   const sendInvoices = vi.fn<() => void>();
-  run('Pause a job', { locks: a, pool: { query: () => paused }, sendInvoices });
+  run('Turn a job off', { locks: a, pool: { query: () => paused }, sendInvoices });
   await cluster.advance('3s');
   expect(await a.listSchedules()).toMatchObject([{ state: 'ok', latestRun: { outcome: 'succeeded' } }]);
   paused.rowCount = 0;

@@ -1,4 +1,11 @@
-/** Opens and closes the lists of `tick.each`. */
+/**
+ * Opens and closes the lists of `tick.each`.
+ *
+ * An early end looks like the real one, so the manual advises pages by primary key. These lists end without an error:
+ * a cursor of postgres.js 3.4 whose connection breaks, a MongoDB cursor whose client is closed, and the output of a
+ * killed child process. A stream of pg-query-stream, Knex or Kysely can hang instead, if its connection is terminated.
+ * A stream that is created before an earlier step has no error listener yet, so its failure can crash the process.
+ */
 
 import { hasMethod } from '../../api/options/checks.ts';
 
@@ -8,7 +15,10 @@ type ListIterator = Iterator<unknown> | AsyncIterator<unknown>;
 /** The iterators and streams that have been opened. Read again, they would yield nothing, or only a part. */
 const used = new WeakSet<object>();
 
-/** Returns undefined if the list has been opened before, and does not start afresh. */
+/**
+ * Returns undefined if the list has been opened before, and does not start afresh. A used cursor of postgres.js, or a
+ * used iterator behind a new wrapper such as `stream.map(…)`, is not recognized: its step runs nothing, and succeeds.
+ */
 export function openList(list: List): ListIterator | undefined {
   if (used.has(list)) return undefined;
   const iterator = Symbol.asyncIterator in list ? list[Symbol.asyncIterator]() : list[Symbol.iterator]();

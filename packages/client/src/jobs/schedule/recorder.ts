@@ -43,7 +43,7 @@ import { hasFailed, markMadeUp, reviewFailedTicks, type TickStanding, writeUnfin
 
 /** How often a run that does not end renews the `exists` note, which lasts a week. */
 const RENEW_MS = 6 * DAY_MS;
-/** How often the counts of `each` are written, if they have changed. */
+/** How often the counts of `each` are written, if they have changed. That takes two log entries, and wakes watchers. */
 const COUNTS_MS = 2000;
 /** How long a failed `runNow()` keeps its lock to retire the note that its last counts replace. */
 const LAST_COUNTS_MS = 500;

@@ -15,7 +15,8 @@ export interface ScheduleOptions {
   readonly timeZone?: string | undefined;
   /**
    * How late the most recent tick may still start if no application instance could run it on time, up to 366 days. A
-   * delay of up to 5 seconds counts as on time. A tick that has started is resumed however late it is.
+   * delay of up to 5 seconds counts as on time. A tick that has started is resumed however late it is, even if the
+   * pattern has changed.
    *
    * @defaultValue `'1h'`
    */
@@ -23,14 +24,17 @@ export interface ScheduleOptions {
   /**
    * The longest time that a run may take, up to 7 days. At the limit, `signal` aborts and the tick fails. The lock is
    * freed when the function returns, or after `releaseTimeout`; then `onError` gets a `LockLost` with the reason
-   * `max-hold`. A function that ignores `signal` can overlap later runs. The time for which `retry` holds a list back does not count.
+   * `max-hold`. A function that ignores `signal` can overlap later runs, and neither `stop()` nor `close()` waits for
+   * it. If the instance is blocked or cut off at the limit, the tick is resumed instead of failing. The time for which
+   * `retry` holds a list back does not count.
    *
    * @defaultValue no limit
    */
   readonly maxHold?: Duration | undefined;
   /**
    * Calls the function again if it or a list of `each` throws, within the same run. That repeats all code outside
-   * `each`. It is also the default `retry` of `each`, whose attempts it never multiplies.
+   * `each`. It is also the default `retry` of `each`, whose attempts it never multiplies. Work that a failed attempt
+   * leaves running overlaps the next one.
    *
    * @defaultValue one attempt
    */
@@ -114,7 +118,8 @@ export interface ResumeScheduleOptions {
 /** Options of `rerunSchedule`. */
 export interface RerunOptions {
   /**
-   * The tick: a failed one, or one of the latest. `listSchedules` has the `unfinished` ones.
+   * The tick: a failed one, or one of the latest. `listSchedules` has the `unfinished` ones, but only for as long as
+   * the schedule keeps the records of its ticks. You can name an older one while its items have their records.
    *
    * @defaultValue the latest tick that has failed or was missed, or else the latest
    */
@@ -166,14 +171,15 @@ export interface ScheduledJob {
   readonly next: Date | undefined;
   /**
    * Stops the schedule on this client; other instances keep running it. Resolves when a tick that runs here has ended,
-   * or immediately if that tick is the caller. Does not abort the tick's `signal`. In a browser, a tick must not
-   * await this call, because it would wait for itself.
+   * or immediately if that tick is the caller. Does not abort the tick's `signal`, and `each` runs its whole list, so
+   * do not await this call in a shutdown. In a browser, a tick must not await it, because it would wait for itself.
    */
   stop(): Promise<void>;
   /**
    * Waits for the schedule's lock, and runs the function in this process for the latest tick, even if that tick has
    * ended. Settles as the function does, without calling `onError`, and obeys `maxHold`. An unfinished earlier tick is
-   * resumed first. Only success is recorded: it finishes the tick, and clears its failure in `lockd schedules`.
+   * resumed first. Only success is recorded: it finishes the tick, and clears its failure in `lockd schedules`. If
+   * the run is interrupted, the call rejects, and no instance resumes it. For an older tick, use `rerunSchedule`.
    *
    * Rejects with LOCKD_INVALID if it gets a `scheduledAt`, with LOCKD_CLOSED after `stop()`, and with LOCKD_DEADLOCK
    * inside the scheduled function. In a browser, the last is not detected, and the function would wait for itself.
