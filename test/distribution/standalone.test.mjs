@@ -26,6 +26,7 @@ import { archive, installable } from './archive.ts';
 const STANDALONE = 'docs/deploy/standalone.md';
 const SECURITY = 'docs/operate/security.md';
 const BACKUP = 'docs/operate/backup.md';
+const RECOVERY = 'docs/operate/recovery.md';
 const VMS = 'docs/deploy/vms.md';
 const MONITORING = 'docs/operate/monitoring.md';
 const SHELL_COMMANDS = 'docs/guides/shell-commands.md';
@@ -249,18 +250,18 @@ describe('the recipes for operators', { timeout: 5 * HANG_MS }, () => {
 
     await loseDisk(3);
     fleet.start(3, startCommandOf(3));
-    await paste('lockd member replace n3');
+    await fleet.paste(1, span(RECOVERY, 'lockd member replace n3'));
     expect(await voters()).toEqual(['n1', 'n2', 'n3']);
 
     await fleet.paste(1, 'lockd run job --key known -- true');
     await fleet.untilHealthy();
     await Promise.all([fleet.stop(1), loseDisk(2), loseDisk(3)]);
-    await fleet.paste(1, span(BACKUP, 'lockd verify --data-dir /var'));
+    await fleet.paste(1, span(RECOVERY, 'lockd verify --data-dir /var'));
     // No lock is held, so the recovery can skip its pause.
-    await fleet.paste(1, `${block(BACKUP, 'lockd.old').trim()} --pause 0`);
+    await fleet.paste(1, `${block(RECOVERY, 'lockd.old').trim()} --pause 0`);
     for (const machine of THREE) fleet.start(machine, startCommandOf(machine));
     await fleet.untilPrinted('lockd status', 'is the leader');
-    await fleet.paste(1, block(BACKUP, 'member promote'));
+    await fleet.paste(1, block(RECOVERY, 'member promote'));
     expect(await voters()).toEqual(['n1', 'n2', 'n3']);
     await fleet.paste(1, 'lockd run job --key known -- false');
   });

@@ -48,7 +48,7 @@ beforeEach(({ skip }) => {
 function blockAfter(page, words) {
   const text = readFileSync(join(root, page), 'utf8');
   expect(text).toContain(words);
-  return /^```\w+\n(.*?)^```$/ms.exec(text.slice(text.indexOf(words)))[1];
+  return /^ *```\w+\n(.*?)^ *```$/ms.exec(text.slice(text.indexOf(words)))[1];
 }
 
 const addressesOf = (numbers) => numbers.map((number) => `10.0.0.${number}`);
@@ -136,7 +136,7 @@ async function fleetOf(context) {
 
 /** Runs one of the manual's commands for a restore. No lock is held, so it skips the pause. */
 async function restore(fleet, words, source = 'locks.backup') {
-  const command = blockAfter('docs/operate/backup.md', words).trim().replace('locks.backup', source);
+  const command = blockAfter('docs/operate/recovery.md', words).trim().replace('locks.backup', source);
   const { code, output } = await fleet.shell(fleet.listed[0], `${command} --pause 0`);
   expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/Kept: \d+ records.*was created/s) });
 }

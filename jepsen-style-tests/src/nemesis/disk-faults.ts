@@ -209,7 +209,7 @@ function fill(directory: string, ballast: string): void {
 }
 
 /**
- * A node that ran out of space starts again only when 160 MiB are free (docs/deploy/standalone.md). The volume also
+ * A node that ran out of space starts again only when 160 MiB are free (docs/reference/cluster.md). The volume also
  * needs room for its data.
  */
 const SMALL_VOLUME_MB = 300;

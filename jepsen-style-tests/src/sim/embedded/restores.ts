@@ -9,7 +9,7 @@ import type { Pod } from './pod.ts';
 const MAX_FAULT_MS = 6000;
 const MAX_ATTEMPTS = 12;
 
-/** How a fleet performs `docs/operate/backup.md#restore-embedded-instances`. */
+/** How a fleet performs `docs/operate/recovery.md#restore-embedded-instances`. */
 export interface RestoreSteps {
   readonly request: InitRequest & { readonly pauseMs: number };
   /** Stops all instances, and starts those that the command needs without their data. */

@@ -5,7 +5,7 @@ import type { Operator } from './operator.ts';
 import { pickByWeight } from './pick-by-weight.ts';
 import type { Site } from './site.ts';
 
-/** The procedures of `docs/deploy/standalone.md` and `docs/reference/cluster.md`, after the bootstrap. */
+/** The manual's procedures for standalone nodes, after the bootstrap: in `standalone.md`, `recovery.md` and `cluster.md`. */
 export const PROCEDURES = [
   'add',
   'remove',

@@ -48,7 +48,7 @@ export interface Survivor {
   readonly log: SurvivingLog;
 }
 
-/** The rule of `docs/operate/backup.md#choose-among-directories`. The best survivor comes first. */
+/** The rule of `docs/operate/recovery.md#choose-among-directories`. The best survivor comes first. */
 export function byLastEntry({ source: one }: Survivor, { source: other }: Survivor): number {
   return other.term - one.term || other.index - one.index;
 }

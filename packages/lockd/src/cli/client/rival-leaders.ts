@@ -67,5 +67,5 @@ function describe(...rivals: readonly Witness[]): string {
     const { name, address, leader, term } = witness;
     return `${name} at ${withoutSecrets(address)} ${leads(witness) ? 'leads' : `follows ${leader}`} in term ${term}`;
   });
-  return `split brain: ${claims.join(', and ')}. Both leaders can grant the same lock. Stop all nodes, and see docs/operate/backup.md#two-leaders`;
+  return `split brain: ${claims.join(', and ')}. Both leaders can grant the same lock. Stop all nodes, and see docs/operate/recovery.md#two-leaders`;
 }

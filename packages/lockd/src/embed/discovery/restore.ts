@@ -10,7 +10,7 @@ import { shortList } from './discovery-result.ts';
 import { InitError } from './init-error.ts';
 import { addressOf, type LogSummary, type Report } from './protocol.ts';
 
-export const RESTORE_GUIDE = 'docs/operate/backup.md#restore-embedded-instances';
+export const RESTORE_GUIDE = 'docs/operate/recovery.md#restore-embedded-instances';
 export const NO_RESTORE_IN_PODS =
   "with peers: 'kubernetes:…', a backup cannot be restored, because the pods create their cluster by themselves. To keep records beyond the loss of all pods, use a StatefulSet with volumes and peers: 'dns:NAME'";
 
