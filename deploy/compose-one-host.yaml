@@ -7,6 +7,7 @@
 # Start and deploy:                docker compose up -d --scale web=3
 #
 # `docker compose down -v` deletes the volume, with all `once` records and keyed locks.
+# To come from compose-embedded.yaml, first run `docker compose down` with that file. Its records do not move.
 name: shop
 
 x-app: &app
