@@ -12,7 +12,7 @@ export type { AppClient };
 
 const EXAMPLE = 'LockdModule.forRootAsync({ useFactory: () => embed(options) })';
 
-/** The type of the injected client. */
+/** The type of the injected client. With `embed`, `@Inject(Locks) locks: EmbeddedClient` makes `cluster` non-optional. */
 export type Locks = AppClient;
 
 /**
@@ -45,6 +45,10 @@ let registrationCount = 0;
 /**
  * A global module that provides `Locks`. At shutdown, it closes the client after the open requests, and before all
  * `onApplicationShutdown` hooks. Call `app.enableShutdownHooks()`, so that a signal starts the shutdown.
+ *
+ * Without an HTTP server, the client closes in `beforeApplicationShutdown`. The module does not wait for a gateway on
+ * its own port. An `instrument.instanceDecorator` must call methods on the original instance, because a plain `Proxy`
+ * cannot reach the private fields of this module's providers.
  */
 // oxlint-disable-next-line typescript/no-extraneous-class -- A module of NestJS is a class.
 export class LockdModule {
