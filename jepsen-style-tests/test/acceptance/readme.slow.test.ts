@@ -69,6 +69,31 @@ describe('the README and the guides, as written', () => {
     }
   });
 
+  test('with the README’s call for three machines, the rest of its first example runs on every instance', {
+    tags: 'full',
+    timeout: 3 * HANG_MS,
+  }, async () => {
+    const home = mkdtempSync(join(tmpdir(), 'lockd-laptop-'));
+    const first = await reservePorts(103);
+    const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
+    // Three ports stand in for the three machines.
+    const call = block(README, 'js', 'autoInit')
+      .replaceAll(/10\.0\.0\.(\d)/g, (_, machine) => `127.0.0.1:${first + Number(machine) - 1}`)
+      .replace('peers:', 'port: Number(process.argv[2]), peers:');
+    writeFileSync(file, call + block(README, 'js', 'this-machine').replace(/^.*await embed\([^\n]*/s, ''));
+    const env = { HOME: home, XDG_STATE_HOME: home, LOCKD_SECRET: 'only-for-a-test-on-this-machine-alone' };
+    const instances = [0, 1, 2].map((at) => new Subprocess(process.execPath, [file, `${first + at}`], { env }));
+    onTestFinished(async () => {
+      await Promise.all(instances.map((instance) => instance.stop()));
+      rmSync(file);
+      rmSync(home, { recursive: true });
+    });
+    const tokens = () => instances.flatMap(({ stdout }) => stdout.match(/\d{16}/g) ?? []);
+    await until('three bookings', () => tokens().length === 3, 60_000);
+    expect(new Set(tokens()).size).toBe(3);
+    await until('a report', () => instances.some(({ stdout }) => stdout.includes('reporting')));
+  });
+
   test(
     'the tutorial’s cluster keeps reporting when its leader is killed, and that instance rejoins',
     async () => {
