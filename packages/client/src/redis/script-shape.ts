@@ -4,6 +4,11 @@
  * Such a script can distinguish only three states of its key: it has the caller's value, has another value, or is
  * missing. So the analysis evaluates the script symbolically once for each state, and records what it writes and
  * returns. A script that depends on anything else is rejected.
+ *
+ * The key is one element of `KEYS` or `ARGV`. The value and the duration are such elements or literals, and the duration
+ * may pass through `tonumber` and be multiplied by a literal. `GET` and `EXISTS` may precede the one write: `DEL`,
+ * `UNLINK`, `EXPIRE`, `PEXPIRE`, or a `SET`, `SETEX` or `PSETEX` that keeps the value and sets an expiry. The result is
+ * that of the write, a constant, or an array of these.
  */
 import { type Block, type Expression, type Literal, type Statement, UnknownScript } from './lua-syntax.ts';
 
