@@ -7,6 +7,8 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { chromium, type Page } from 'playwright-core';
+import { ERROR_CODES } from '../../packages/client/src/protocol/error-codes.ts';
+import { WARNINGS } from '../../packages/client/src/warnings/warning-codes.ts';
 import { findClipped } from './clipping.ts';
 import { repository } from './pages.ts';
 import { serve } from './serve.ts';
@@ -16,34 +18,33 @@ const QUESTIONS = {
   'wait after a crash': 'start/concepts.html#how-long-others-wait',
   'retry a job': 'guides/schedules.html#retry',
   ports: 'deploy/vms.html#ports',
-  'cron syntax': 'guides/schedules.html#cron-syntax',
+  'cron syntax': 'reference/patterns.html#cron-syntax',
   'CLI for an embedded app': 'operate/inspecting.html#use-the-cli',
   Prisma: 'guides/fencing.html#prisma',
   pino: 'operate/monitoring.html#logging',
   'withLock options': 'guides/locks.html#options',
-  'memory of embed': 'reference/embedded.html#memory',
-  LOCKD_NO_VOLUME: 'api/warnings.html#lockd_no_volume',
+  'memory of embed': 'reference/cluster.html#memory',
   'dashboard in Compose': 'deploy/compose.html#dashboard',
-  'restore a this-machine backup': 'operate/backup.html#restore',
+  'restore a this-machine backup': 'operate/recovery.html#restore',
   'rate limit': 'guides/limiters.html',
   'webhook duplicate': 'guides/once.html#run-work-once',
   'SIGTERM graceful shutdown': 'guides/shutdown.html#graceful-shutdown',
   'rotate secret': 'operate/security.html#rotate-the-secret',
   'fake timers': 'guides/testing.html#fake-timers',
   'prometheus alerts': 'operate/monitoring.html#alerts',
-  'job time zone': 'guides/schedules.html#time-zone',
+  'job time zone': 'reference/patterns.html#time-zone',
   'who holds the lock': 'operate/inspecting.html#who-holds',
   'read write lock': 'guides/locks.html#shared',
   'rollback version': 'operate/upgrade.html#roll',
-  'lost quorum': 'deploy/vms.html#recover',
+  'lost quorum': 'operate/recovery.html#recover',
   'health check readiness': 'deploy/vms.html#readiness',
 };
 /** A newcomer's first searches, and those in an incident, none of which may miss. */
 const FIRST_QUESTIONS = {
-  'what happens if my process crashes while holding a lock': 'start/faq.html#what-happens',
-  'only two replicas': 'start/faq.html#can-i-run-only-two',
-  'autoscaling scale down': 'start/faq.html#does-it-work-with-autoscaling',
-  'how much memory': 'start/faq.html#how-much-memory',
+  'what happens if my process crashes while holding a lock': 'start/concepts.html#how-long-others-wait',
+  'only two replicas': 'deploy/choosing.html#two-instances',
+  'autoscaling scale down': 'deploy/choosing.html#autoscaling',
+  'how much memory': 'reference/cluster.html#memory',
   'why not redis': 'start/faq.html#why-not-redis',
   'postgres advisory locks': 'start/faq.html#why-not-postgresql',
   'when not to use': 'project/#when-not-to-use',
@@ -57,14 +58,14 @@ const FIRST_QUESTIONS = {
   'provider quota': 'guides/limiters.html',
   'job not running': 'operate/troubleshooting.html#a-job-has-stopped',
   'a deploy hangs': 'operate/troubleshooting.html#a-deploy-hangs',
-  'a machine is gone': 'operate/troubleshooting.html#a-machine-is-gone',
-  'lost disk': 'operate/troubleshooting.html#a-machine-is-gone',
+  'a machine is gone': 'operate/recovery.html#one-machine',
+  'lost disk': 'operate/recovery.html#one-machine',
   'a holder is blocked in SQL': 'operate/troubleshooting.html#a-holder-is-blocked-in-sql',
   'lock lost': 'guides/locks.html#when-a-lock-is-lost',
   'multiple locks': 'guides/locks.html#multiple-locks',
-  'two instances': 'start/faq.html#two-instances',
-  'time zone': 'guides/schedules.html#time-zone',
-  'data directory size': 'start/faq.html#what-is-the-size',
+  'two instances': 'deploy/choosing.html#two-instances',
+  'time zone': 'reference/patterns.html#time-zone',
+  'data directory size': 'reference/cluster.html#size',
   embed: 'api/lockd.html',
   minVoters: 'api/lockd.html#embedoptionsminvoters',
 };
@@ -76,12 +77,12 @@ const EXACT_QUESTIONS = {
   'clock skew': 'reference/guarantees.html#clock-skew',
   'multi region': 'reference/cluster.html#multi-region',
   'wrong secret': 'operate/troubleshooting.html#wrong-secret',
-  'restore standalone cluster': 'operate/backup.html#restore-a-standalone-cluster',
+  'restore standalone cluster': 'operate/recovery.html#restore-a-standalone-cluster',
   'cancel waiting for a lock': 'guides/locks.html#cancel-waiting',
   'force unlock': 'operate/inspecting.html#how-do-i-force',
-  watchdog: 'start/faq.html#do-i-need-a-watchdog',
+  watchdog: 'start/concepts.html#sessions',
   'is it production ready': 'start/faq.html#is-lockd-ready',
-  'docker image': 'start/faq.html#is-there-a-docker-image',
+  'docker image': 'start/install.html#docker',
   'report a bug': 'start/faq.html#how-do-i-report',
   'batch progress': 'guides/batches.html#follow-the-progress',
 };
@@ -215,6 +216,14 @@ await test('for each first question of a newcomer, the answer is among the first
 await test('for each exact question, the answer is the first result', async () => {
   assert.deepEqual(await missedOf(EXACT_QUESTIONS, 1), []);
 });
+
+for (const [page, codes] of Object.entries({ errors: ERROR_CODES, warnings: Object.keys(WARNINGS) })) {
+  await test(`for each code of the ${page}, its description is among the first three results`, async (t) => {
+    const questions = codes.map((code) => [code, `api/${page}.html#${code.toLowerCase()}`] as const);
+    t.diagnostic(`${codes.length} codes`);
+    assert.deepEqual(await missedOf(Object.fromEntries(questions)), []);
+  });
+}
 
 await test('the search omits the pages for contributors', async () => {
   assert.equal((await missedOf({ 'recipes for changes': 'internals/', 'design decisions': 'internals/' })).length, 2);

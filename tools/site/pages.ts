@@ -69,10 +69,11 @@ export function writePages(folder: string): void {
   }
 }
 
-/** The sections and links of the manual's index. The links of an indented line belong to the link before them. */
+/** The sections of the manual's index that list pages. The links of an indented line belong to the link before them. */
 export function sidebar(): DefaultTheme.SidebarItem[] {
   const [, ...sections] = read(INDEX).split(/^## /m);
-  return sections.map((section) => {
+  const lists = sections.filter((section) => section.includes('\n- '));
+  return lists.map((section) => {
     const [title = '', ...lines] = section.split('\n');
     const items: DefaultTheme.SidebarItem[] = [];
     for (const line of lines) {
