@@ -41,7 +41,7 @@ const QUESTIONS = {
 };
 /** A newcomer's first searches, and those in an incident, none of which may miss. */
 const FIRST_QUESTIONS = {
-  'what happens if my process crashes while holding a lock': 'start/concepts.html#how-long-others-wait',
+  'what happens if my process crashes while holding a lock': 'start/concepts.html#what-happens',
   'only two replicas': 'deploy/choosing.html#two-instances',
   'autoscaling scale down': 'deploy/choosing.html#autoscaling',
   'how much memory': 'reference/cluster.html#memory',
@@ -58,7 +58,7 @@ const FIRST_QUESTIONS = {
   'provider quota': 'guides/limiters.html',
   'job not running': 'operate/troubleshooting.html#a-job-has-stopped',
   'a deploy hangs': 'operate/troubleshooting.html#a-deploy-hangs',
-  'a machine is gone': 'operate/recovery.html#one-machine',
+  'a machine is lost': 'operate/recovery.html#one-machine',
   'lost disk': 'operate/recovery.html#one-machine',
   'a holder is blocked in SQL': 'operate/troubleshooting.html#a-holder-is-blocked-in-sql',
   'lock lost': 'guides/locks.html#when-a-lock-is-lost',
@@ -80,7 +80,7 @@ const EXACT_QUESTIONS = {
   'restore standalone cluster': 'operate/recovery.html#restore-a-standalone-cluster',
   'cancel waiting for a lock': 'guides/locks.html#cancel-waiting',
   'force unlock': 'operate/inspecting.html#how-do-i-force',
-  watchdog: 'start/concepts.html#sessions',
+  watchdog: 'start/concepts.html#you-need-no-watchdog',
   'is it production ready': 'start/faq.html#is-lockd-ready',
   'docker image': 'start/install.html#docker',
   'report a bug': 'start/faq.html#how-do-i-report',

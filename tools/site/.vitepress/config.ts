@@ -47,12 +47,19 @@ export default defineConfig({
         miniSearch: {
           // These functions are sent to the browser as text, so they can use nothing around them.
           options: {
+            // The end of a code is also one word, so that LOCKD_LOST ranks above LOCKD_WEB_LOCK_LOST. The whole code
+            // would match every search for "lock", as a prefix.
+            tokenize: (text) => [...text.split(/[\n\r\p{Z}\p{P}]+/u), ...(text.match(/(?<=\bLOCKD)_\w+/g) ?? [])],
             processTerm: (term) =>
               /^(?:an?|the|of|for|in|to|do|does|can|i|it|my|is|how|what)$/i.test(term) ? null : term.toLowerCase(),
           },
           searchOptions: {
-            // Files outside the manual rank lower, except the README, at project/ itself.
-            boostDocument: (id) => (/\/project\/(?!#)/.test(id) ? 0.3 : 1),
+            boostDocument: (id, _term, section) => {
+              // Files outside the manual rank lower, except the README, at project/ itself.
+              if (/\/project\/(?!#)/.test(id)) return 0.3;
+              // The top of a guide, which has no heading above it, ranks above sections that only mention its topic.
+              return id.includes('/guides/') && String(section?.['titles']) === '' ? 1.3 : 1;
+            },
           },
         },
       },
