@@ -2,13 +2,11 @@
 // With SCREENSHOTS=DIR, it also writes pictures of the main pages.
 
 import assert from 'node:assert/strict';
-import { globSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { chromium, type Page } from 'playwright-core';
-import { ERROR_CODES } from '../../packages/client/src/protocol/error-codes.ts';
-import { WARNINGS } from '../../packages/client/src/warnings/warning-codes.ts';
 import { findClipped } from './clipping.ts';
 import { repository } from './pages.ts';
 import { serve } from './serve.ts';
@@ -217,8 +215,11 @@ await test('for each exact question, the answer is the first result', async () =
   assert.deepEqual(await missedOf(EXACT_QUESTIONS, 1), []);
 });
 
-for (const [page, codes] of Object.entries({ errors: ERROR_CODES, warnings: Object.keys(WARNINGS) })) {
+for (const page of ['errors', 'warnings']) {
   await test(`for each code of the ${page}, its description is among the first three results`, async (t) => {
+    // These pages are generated from the tables of codes, so they have a heading for each.
+    const text = readFileSync(join(import.meta.dirname, `dist/pages/api/${page}.md`), 'utf8');
+    const codes = text.match(/(?<=^## )LOCKD_\w+$/gm) ?? assert.fail(`${page}.md has no codes`);
     const questions = codes.map((code) => [code, `api/${page}.html#${code.toLowerCase()}`] as const);
     t.diagnostic(`${codes.length} codes`);
     assert.deepEqual(await missedOf(Object.fromEntries(questions)), []);
