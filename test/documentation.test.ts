@@ -74,7 +74,7 @@ test('the manual and the files in deploy/ mention only metrics that exist', () =
   const declared = found(sources.join('\n'), /(?:counter|gauge|histogram)\(\s*'(lockd_\w+)'/gi);
   const files = [
     'docs/deploy/standalone.md',
-    'docs/reference/embedded.md',
+    'docs/internals/storage-and-instances.md',
     'docs/reference/cluster.md',
     'docs/operate/monitoring.md',
     'docs/operate/troubleshooting.md',
