@@ -111,8 +111,8 @@ export class ChunkAcquire extends Acquire {
     if (this.#isOver) return;
     const session = this.#session;
     this.#end();
-    // `shares` marks a re-entry. It has restarted the `minHold` of the earlier grant, so its own handle is no longer
-    // needed.
+    // For a re-entry, `shares` is the handle of the earlier grant. The re-entry has restarted that grant's `minHold`, so
+    // the earlier handle is kept, and the new one is given up.
     if (detail?.shares !== undefined) this.#undo();
     const grantedAfter = session.notBefore(detail?.after ?? this.seq, this) as Instant;
     this.#spec.onGranted({ session, handle: detail?.shares ?? this.seq, grantedAfter });

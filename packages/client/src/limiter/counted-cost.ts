@@ -5,8 +5,9 @@ import type { PoolRef } from './pool-registry.ts';
 import type { RateLimit } from './rate-limit.ts';
 
 /**
- * The cost of one call for one rate, while a permit pool counts it. Once the call has started, its real cost stays
- * covered for at least a period: in the pool until a timer subtracts it, or by permits that the pool has released.
+ * The cost of one call for one rate, while a permit pool counts it. Once the call has started, its real cost, up to the
+ * estimate, stays covered for at least a period: in the pool until a timer subtracts it, or by permits that the pool
+ * has released.
  *
  * The owner calls either `discard`, or `begin` and then `end`.
  */
@@ -54,12 +55,12 @@ export class CountedCost {
   /** Called as the call's function starts. */
   begin(nowMs: number): void {
     const { marginMs, isTimedByLeader, key } = this.#rate;
-    // Freed permits reach the next call only after a commit. That delay adds to the margin, so the timer can be
-    // shorter.
+    // Freeing permits takes a commit, and that time is part of the margin. So the timer that expires the cost can fire
+    // that much earlier.
     this.#arrivesByMs = nowMs + marginMs - Math.min(this.#context.fastestCommitMs, marginMs / 4);
     if (!isTimedByLeader) this.#expireAfter(this.#arrivesByMs - nowMs);
-    // `setCost` cannot change the cost for the option `rate`, so its permits are released at once. The cluster then
-    // knows when they end, and reports that time to the callers that it refuses.
+    // The leader times this rate, and the option `rate` has no refunds, so the pool need not wait for the call's end.
+    // Once the pool has released the permits, the cluster can report to refused callers when they become free.
     else if (key === undefined) this.#unref();
   }
 

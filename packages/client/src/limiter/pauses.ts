@@ -41,8 +41,8 @@ export class Pauses {
     const { core, acquiring } = this.#parts;
     const options = { wait: 0, timeout: core.requestTimeoutMs, minHold: `${ms}ms`, background: true } as const;
     const extra = { permits: LIMITS.maxPermits, confirms: false };
-    // Caching the pause stops this client's calls at once. A read from the cluster could overtake the write, and miss
-    // it.
+    // Cache the pause, so that this client's calls stop at once. Otherwise they would read it from the cluster, which may
+    // respond before it has stored the pause.
     const evict = this.#store(name, Promise.resolve(ms), Number.POSITIVE_INFINITY);
     try {
       const permit = await acquiring.acquire('limiter.pause', LOCK, pauseNameOf(name), options, extra, {

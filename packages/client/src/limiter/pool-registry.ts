@@ -76,8 +76,8 @@ export class PoolRegistry {
   }
 
   /**
-   * Keeps an unused pool until the `minHold` of its set ends. The set must be released then, because the leader
-   * adds a grace period of a sixth to every lease, for which the permits would stay taken.
+   * Keeps an unused pool until the `minHold` of its set ends. The set must be released then. Otherwise its permits
+   * would stay taken until their lease expires, which the leader delays by a sixth of the lease's length.
    */
   #beginIdle(ref: PoolRef): void {
     // The callback of a timer that has just fired still runs after `cancel`, so it checks that it is still wanted.

@@ -57,8 +57,8 @@ export class RateApproval {
    * ended, and again at each later `setCost`. A lower cost is refunded, but only the first time. A higher cost, up to
    * the whole rate, is counted as an excess each time.
    *
-   * If there is an excess, the returned promise resolves once the cluster has received it, or that request has failed.
-   * `run` awaits that promise, so that a process which exits right after `run` does not lose the excess.
+   * If there is an excess, the returned promise resolves once the cluster has received it, or that request has failed or
+   * timed out. `run` awaits that promise, so that a process which exits right after `run` does not lose the excess.
    */
   end(realCosts: readonly number[]): Promise<unknown> | undefined {
     const nowMs = this.#now.monotonicMs;

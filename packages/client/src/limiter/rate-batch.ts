@@ -94,7 +94,8 @@ export class RateBatch {
     const { context, name } = this.#owner;
     const { pauses, waitingExcesses } = context;
     const { timers } = this.#core;
-    // A batch that costs nothing of a rate sends no acquire for it, so the cluster would not queue it behind an excess.
+    // An excess must delay all later calls. The cluster queues their acquires behind it, but a batch that costs nothing
+    // of that rate sends no acquire, and so waits here.
     const exceeded = this.#rates.find((rate, at) => waitingExcesses.has(rate.wireName) && this.#costOf(at) === 0);
     if (exceeded !== undefined) return await this.#awaitExcess(exceeded);
     const [pauseRead, sentMs, queuedCount] = [pauses.restMs(name), timers.now().monotonicMs, this.#queuedCount];

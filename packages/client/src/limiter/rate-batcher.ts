@@ -95,7 +95,8 @@ export class RateBatcher implements BatchOwner {
   }
 
   /**
-   * Sends as many requests as `#maxInFlight` allows. A batch has requests with equal rates, up to each `maxBatchCost`.
+   * Sends as many requests as `#maxInFlight` allows. The requests of one batch have the same rates, and together
+   * cost at most the `maxBatchCost` of each rate.
    */
   #flush(): void {
     const maxCount = this.#maxInFlight - [...this.#batches].reduce((sum, { requests }) => sum + requests.size, 0);

@@ -56,9 +56,8 @@ export class RateLimit implements RateLimitSpec {
   /** The time that a request may need to reach the provider. A cost counts for that much longer than the period. */
   readonly marginMs: number;
   /**
-   * True for a long period: the client releases the permits when their calls have ended, and the leader frees them at
-   * the end of their `minHold`. Otherwise the client holds the permits, and frees them itself when their costs have
-   * expired.
+   * True for a long period: the client releases the permits once no refund can follow, and the leader frees them at the
+   * end of their `minHold`. Otherwise the client holds the permits, and frees them itself when their costs have expired.
    */
   readonly isTimedByLeader: boolean;
   /**
@@ -93,7 +92,7 @@ export class RateLimit implements RateLimitSpec {
 
   /**
    * The most that the calls of one batch may cost together. It is at most half of `maxRequestedCost`, so that a second
-   * batch can be sent while the first waits for its commit.
+   * batch can be sent while the first waits for its commit. A call that costs more gets a batch of its own.
    */
   get maxBatchCost(): number {
     return Math.min(this.maxRequestedCost / 2, this.count / 20);
@@ -119,8 +118,8 @@ export class RateLimit implements RateLimitSpec {
   /**
    * Splits the permits for `cost` into chunks, and returns their sizes, largest first. Each chunk is one acquire, and
    * the lock table can only cancel an acquire as a whole. So the chunks of a named rate halve in size, as in 8, 4, 2,
-   * 1, 1. A first refund can then be made by cancelling some of them, to within the size of the smallest chunk. The
-   * option `rate` has no refunds, so it needs no small chunks.
+   * 1, 1. Cancelling some of them can then refund any amount, to within the size of the smallest chunk. A later refund
+   * may be coarser, because those chunks are gone. The option `rate` has no refunds, so it needs no small chunks.
    */
   chunkSizesFor(cost: number): number[] {
     const permits = this.permitsFor(cost);

@@ -86,15 +86,15 @@ function readRate({ parts: { core }, rateReads }: LimiterContext, { wireName }: 
  */
 function msUntilFreed(rate: RateLimit, state: NameInfo, cost: number, wallMs: number): number | undefined {
   const { holders, waiterCount, reservations: [oldest] = [], semaphore, limit } = state;
-  // Clients free the permits that they hold of such a rate by their own timers, which the cluster does not know.
+  // Unless the leader times the rate, the clients' own timers free the held permits, so the cluster cannot know when.
   if (!rate.isTimedByLeader) return holders.length === 0 ? oldest?.restMs : undefined;
   const freePermits = Math.min(rate.permits, limit ?? rate.permits) - (semaphore?.taken ?? 0);
   if (waiterCount === 0 && rate.permitsFor(cost) <= freePermits) return RETRY_SOON_MS;
   const since = holders[0]?.since;
   if (since === undefined) return oldest?.restMs;
   // The time until the oldest holder's `minHold` ends, when its client releases the permits. If that time is negative,
-  // the client has probably crashed, and the permits last until their lease expires. Callers then wait for as long as
-  // the release is overdue, so that their retries become rarer.
+  // the client has probably crashed, and the permits last until their lease expires. The result is then how late the
+  // release is, so that the callers' retries back off.
   const heldRestMs = Math.max(RETRY_SOON_MS, Math.abs(Math.min(since - wallMs, 0) + rate.minHoldMs));
   return Math.min(heldRestMs, oldest?.restMs ?? heldRestMs);
 }
