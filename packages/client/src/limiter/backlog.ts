@@ -36,12 +36,17 @@ export class BacklogEntry extends Deferred<void> {
   next: BacklogEntry | undefined;
   /** The demand with which the call was admitted. Undefined until then. */
   admitted: Demand | undefined;
+  /** When the call was made, on the monotonic clock, and the calls of any group that were made before and after it. */
+  readonly madeMs: number;
+  older: BacklogEntry | undefined;
+  newer: BacklogEntry | undefined;
 
-  constructor(groupName: string, demand: () => Demand) {
+  constructor(groupName: string, demand: () => Demand, madeMs: number) {
     super();
     countAsHandled(this.promise);
     this.groupName = groupName;
     this.demand = demand;
+    this.madeMs = madeMs;
   }
 }
 
@@ -84,6 +89,9 @@ class Group implements HeapEntry {
 export class Backlog {
   /** The number of calls that have entered and not left, whether they are admitted or not. */
   size = 0;
+  /** The first of those calls. */
+  oldest: BacklogEntry | undefined;
+  #newest: BacklogEntry | undefined;
   readonly #groups = new Map<string, Group>();
   readonly #byFinishTime = new DeadlineHeap<Group>();
   #virtualTime = 0;
@@ -105,6 +113,10 @@ export class Backlog {
   /** Adds a call, and returns whether it is admitted at once. In either case, the call must `leave` later. */
   enter(entry: BacklogEntry, skipsBacklog: boolean): boolean {
     this.size += 1;
+    entry.older = this.#newest;
+    if (this.#newest === undefined) this.oldest = entry;
+    else this.#newest.newer = entry;
+    this.#newest = entry;
     if (skipsBacklog || (this.#groups.size === 0 && this.#hasRoomFor(entry))) {
       this.#admit(entry);
       return true;
@@ -120,8 +132,13 @@ export class Backlog {
    * Removes a call that has started or failed. `wasQueued` is true if the cluster queued it for a concurrency permit.
    */
   leave(entry: BacklogEntry, wasQueued: boolean): void {
-    const { admitted } = entry;
+    const { admitted, older, newer } = entry;
     this.size -= 1;
+    if (older === undefined) this.oldest = newer;
+    else older.newer = newer;
+    if (newer === undefined) this.#newest = older;
+    else newer.older = older;
+    entry.older = entry.newer = undefined;
     if (admitted === undefined) this.#unlink(entry);
     else {
       const most = Math.min(this.#maxAdmitted, admitted.concurrency);

@@ -1,7 +1,7 @@
 import { HeldLock } from '../api/held-lock.ts';
 import { LOCK } from '../api/results.ts';
 import { LockdError } from '../errors/errors.ts';
-import { LIMITER_METADATA, leaseFor } from '../protocol/index.ts';
+import { type BacklogSummary, backlogMark, LIMITER_METADATA, leaseFor, limitsMark } from '../protocol/index.ts';
 import { shortened } from '../support/printable.ts';
 import type { LimiterContext } from './context.ts';
 import { hasConcurrency, type Limits } from './limiter-options.ts';
@@ -17,6 +17,8 @@ interface PermitRequest {
   readonly name: string;
   readonly group: string;
   readonly limits: Limits;
+  /** Set if the call has waited. Operators can see the backlog only in the permit's metadata. */
+  readonly backlog: BacklogSummary | undefined;
   readonly isTry: boolean;
   readonly background: boolean;
   readonly signal: AbortSignal;
@@ -44,13 +46,16 @@ export class ConcurrencyPermit {
   /** Waits for a permit. With `isTry`, it throws the wait reason `CONCURRENCY` instead if no permit is free. */
   static async acquire(context: LimiterContext, request: PermitRequest): Promise<ConcurrencyPermit> {
     const { acquiring, core } = context.parts;
-    const { name, group, isTry, background, signal, onQueued } = request;
-    const { concurrency, mark, maxHoldMs = 0 } = request.limits;
+    const { name, group, limits, backlog, isTry, background, signal, onQueued } = request;
+    const { concurrency, mark, maxHoldMs = 0 } = limits;
     // A lease frees the permit after `maxHold`, even if this process has crashed. Without a `concurrency`, no call
     // waits for the permit, so it needs no lease.
-    const lease = maxHoldMs > 0 && hasConcurrency(request.limits) ? leaseFor(maxHoldMs + FRESH_MS) : undefined;
+    const lease = maxHoldMs > 0 && hasConcurrency(limits) ? leaseFor(maxHoldMs + FRESH_MS) : undefined;
     const metadata = {
       [LIMITER_METADATA.call]: mark,
+      ...(backlog && { [LIMITER_METADATA.backlog]: backlogMark(backlog) }),
+      ...(backlog &&
+        limits.rates.some(({ key }) => key !== undefined) && { [LIMITER_METADATA.limits]: limitsMark(limits) }),
       ...(group !== '' && { group: shortened(group, MAX_GROUP_SHOWN) }),
     };
     const options = { wait: isTry ? 0 : Number.POSITIVE_INFINITY, signal, metadata, lease, background };

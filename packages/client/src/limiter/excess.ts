@@ -1,7 +1,11 @@
+import { backlogMark, LIMITER_METADATA } from '../protocol/index.ts';
 import type { LimiterContext } from './context.ts';
 import { CountedCost } from './counted-cost.ts';
 import { PermitSet } from './permit-set.ts';
 import type { RateLimit } from './rate-limit.ts';
+
+/** Shows operators that no call waits for these permits. */
+const NO_CALL = { [LIMITER_METADATA.backlog]: backlogMark({ count: 0, waitedMs: 0 }) };
 
 /**
  * Acquires permits for an excess, which is what a call has cost beyond its estimate. If the rate is used up, the
@@ -27,7 +31,7 @@ export function countExcess(context: LimiterContext, rate: RateLimit, excess: nu
     resolve();
   };
   const settled: Promise<void> = set
-    .acquire(false, onQueued)
+    .acquire(false, onQueued, NO_CALL)
     .then(onGranted, () => set.release())
     .finally(() => {
       if (waitingExcesses.get(rate.wireName) === settled) waitingExcesses.delete(rate.wireName);

@@ -2,7 +2,14 @@ import type { ClientParts } from '../api/acquiring.ts';
 import { HeldLock } from '../api/held-lock.ts';
 import { LOCK } from '../api/results.ts';
 import { countAsHandled } from '../errors/deferred.ts';
-import { LIMITS, type NameInfo, pauseNameOf } from '../protocol/index.ts';
+import {
+  LIMITER_METADATA,
+  LIMITS,
+  type LimitsSummary,
+  limitsMark,
+  type NameInfo,
+  pauseNameOf,
+} from '../protocol/index.ts';
 
 /** For how long the calls of one limiter share a read of its pause, instead of sending their own. */
 const CACHE_MS = 100;
@@ -37,9 +44,17 @@ export class Pauses {
     return this.#cache.get(name)?.untilMs === Number.POSITIVE_INFINITY;
   }
 
-  async write(name: string, ms: number): Promise<void> {
+  async write(name: string, ms: number, limits: LimitsSummary): Promise<void> {
     const { core, acquiring } = this.#parts;
-    const options = { wait: 0, timeout: core.requestTimeoutMs, minHold: `${ms}ms`, background: true } as const;
+    // A paused limiter may have no other lock that shows its limits. A reservation keeps its metadata only with `by`.
+    const metadata = { by: 'limiter.pause', [LIMITER_METADATA.limits]: limitsMark(limits) };
+    const options = {
+      wait: 0,
+      metadata,
+      timeout: core.requestTimeoutMs,
+      minHold: `${ms}ms`,
+      background: true,
+    } as const;
     const extra = { permits: LIMITS.maxPermits, confirms: false };
     // Cache the pause, so that this client's calls stop at once. Otherwise they would read it from the cluster, which may
     // respond before it has stored the pause.

@@ -50,12 +50,12 @@ export class PermitSet {
    * Acquires all chunks. A chunk that is granted already is re-entered, which restarts its `minHold`, and so makes it
    * fresh again. Resolves when all chunks are granted, or after `cancel`.
    */
-  async acquire(isTry: boolean, onQueued: () => void): Promise<void> {
+  async acquire(isTry: boolean, onQueued: () => void, labels?: Readonly<Record<string, string>>): Promise<void> {
     if (this.#core.isClosing) throw closedError('not-applied');
     const { rate } = this;
     // A re-entry restarts the `minHold` only if it asks for a longer one, so each acquire adds a millisecond.
     const minHoldMs = rate.minHoldMs + this.#acquireCount++;
-    const metadata = { [LIMITER_METADATA.start]: rateMark(rate) };
+    const metadata = { [LIMITER_METADATA.start]: rateMark(rate), ...labels };
     this.#acquires = this.#chunks.map((chunk) => {
       const { permits: count, grant: earlier } = chunk;
       const options = { permits: rate.permits, count, minHoldMs, metadata };

@@ -1,5 +1,6 @@
 import { LockdError, ofLock } from '../errors/errors.ts';
 import type { NameInfo } from '../protocol/index.ts';
+import { lockdCommand } from '../support/shell-word.ts';
 import type { LimiterContext } from './context.ts';
 import { estimateOf } from './costs.ts';
 import { hasConcurrency, type LimiterCost, type Limits } from './limiter-options.ts';
@@ -37,7 +38,8 @@ export async function refusalOf(context: LimiterContext, call: RefusedCall, last
   const { retryAfterMs } = cause;
   const options = { ...traits, detail: retryAfterMs === undefined ? {} : { retryAfterMs } };
   const code = waitMs === 0 ? 'LOCKD_BUSY' : 'LOCKD_WAIT_TIMEOUT';
-  return ofLock(name, new LockdError(code, `${text}. \`lockd why\` shows the limits in force`, options));
+  const why = lockdCommand('why', `${context.parts.core.prefix}${name}`);
+  return ofLock(name, new LockdError(code, `${text}. ${why} shows the limits in force`, options));
 }
 
 /**

@@ -27,6 +27,10 @@ export const LIMITER_METADATA = {
   call: 'lockd.limiter',
   /** On the permits that stand for recent starts, with their `rateMark`. Their expiry is no loss, as no work runs. */
   start: 'lockd.rate',
+  /** On the permit of a call that has waited in its client's backlog, and on an excess. The value is a `backlogMark`. */
+  backlog: 'lockd.backlog',
+  /** On a pause, and beside `backlog` if the limiter has named rates. The value is a `limitsMark`. */
+  limits: 'lockd.limits',
 } as const;
 
 /** Begins the name of every Web Lock. It makes the empty name valid, and keeps these names apart from semaphores. */

@@ -6,6 +6,7 @@ import {
   type Owner,
   parseLimiterName,
   pauseNameOf,
+  type ReservationInfo,
   rateNameOf,
   type TopRow,
 } from '@lockd/client/protocol';
@@ -39,7 +40,7 @@ export interface LimiterState {
 }
 
 /** Returns the values of a key of `LIMITER_METADATA`. */
-export function marksOf(owners: readonly Owner[], key: string): string[] {
+export function marksOf(owners: readonly Pick<ReservationInfo, 'metadata'>[], key: string): string[] {
   return owners.flatMap(({ metadata }) => metadata?.[key] ?? []);
 }
 

@@ -1,12 +1,21 @@
-/** Explains which limit the callers of a limiter wait for. The CLI and the dashboard share this wording. */
+/** Explains the limits of a limiter, and which one its calls wait for. The CLI and the dashboard share this wording. */
 
 import { printable } from '@lockd/client/portable';
-import { LIMITER_METADATA, LIMITS, type NameInfo, parseLimiterName, rateOfMark } from '@lockd/client/protocol';
-import { durationText } from '../support/duration-text.ts';
-import { type LimiterPart, type LimiterState, marksOf } from './limiter-state.ts';
+import { LIMITS, type NameInfo, parseLimiterName } from '@lockd/client/protocol';
+import { counted } from '../support/counted.ts';
+import { durationText, elapsedText } from '../support/duration-text.ts';
+import { type KnownRate, limitsOf } from './limiter-limits.ts';
+import type { LimiterPart, LimiterState } from './limiter-state.ts';
+import { isPaused, type LimiterWaits, shareOf, type WaitingInstance, waitsOf } from './limiter-waits.ts';
+import { ownerText } from './owner-text.ts';
 
-const BACKLOG =
-  'Waiting calls stay in their processes, so the cluster cannot count them. Each process has the number in limiter.backlog.';
+export const BACKLOG_NOTE =
+  'An instance reports its waiting calls only with a request, so later ones are not counted. Its application can log the present number, limiter.backlog.';
+const PERIOD_UNITS = [
+  ['h', 3_600_000],
+  ['min', 60_000],
+  ['s', 1000],
+] as const;
 const AND = new Intl.ListFormat('en-GB');
 
 /** Says what a lock is, as in `recent starts of the limiter api`. */
@@ -17,44 +26,59 @@ export function limiterPartText({ limiter, role, key }: LimiterPart): string {
   return `${what} of the limiter ${printable(limiter, 'name')}`;
 }
 
-export function explainLimiter(inspected: string, limiter: LimiterState): string[] {
-  const { name, part, calls, rates } = limiter;
-  const concurrency = concurrencyOf(calls);
+export function explainLimiter(inspected: string, limiter: LimiterState, nowMs: number): string[] {
+  const { name, part, pause, rates } = limiter;
+  const known = limitsOf(limiter);
   const limits = [
-    ...(concurrency === undefined ? [] : [`a concurrency of ${concurrency}`]),
-    ...rates.flatMap((rate) => limitText(rate, calls) ?? []),
+    ...(known.concurrency === undefined ? [] : [`a concurrency of ${known.concurrency}`]),
+    ...known.rates.map(rateText),
   ];
+  const others = known.isComplete ? '' : ' The cluster stores a limit only while it is in use, so there can be others.';
+  const restMs = Math.max(0, ...(pause?.reservations ?? []).map((each) => each.restMs));
+  const uses = rates.map((rate) => `${Math.floor(100 * shareOf(rate))} % of the ${rateName(rate)}`);
   return [
     ...(part.role === 'calls' ? [] : [`${printable(inspected, 'name')} has the ${limiterPartText(part)}.`]),
-    `${printable(name, 'name')} is a limiter${limits.length === 0 ? '' : ` with ${AND.format(limits)}`}.`,
-    ...stateOf(limiter),
+    `${printable(name, 'name')} is a limiter${limits.length === 0 ? '' : ` with ${AND.format(limits)}`}.${others}`,
+    ...(isPaused(limiter)
+      ? [`An instance has paused it${restMs > 0 ? `, for up to ${durationText(restMs)}` : ''}.`]
+      : []),
+    ...explainWaits(limiter, waitsOf(limiter), nowMs),
+    ...(uses.length === 0 ? [] : [`Recent starts have used ${AND.format(uses)}.`]),
   ];
 }
 
-function stateOf({ calls, pause, rates }: LimiterState): string[] {
-  const restMs = Math.max(0, ...(pause?.reservations ?? []).map((each) => each.restMs));
-  if (pause !== undefined && pause.holderCount + (pause.reservationCount ?? 0) > 0) {
-    const until = restMs > 0 ? `, for up to ${durationText(restMs)}` : '';
-    return [`An instance has paused it${until}. Its callers wait for the end of the pause.`, BACKLOG];
+function explainWaits(limiter: LimiterState, waits: LimiterWaits, nowMs: number): string[] {
+  const { instances, awaitedRates, exceededRates, unclearCount } = waits;
+  const [first] = instances;
+  const excesses = exceededRates.map(
+    (rate) => `A cost above its estimate waits for the ${rateName(rate)}, and delays later calls.`,
+  );
+  if (first === undefined) {
+    if (unclearCount > 0)
+      return [
+        `${counted(unclearCount, 'call has a permit', 'calls have permits')} from before the pause. The cluster cannot tell whether such a call is running, or waits for the end of the pause.`,
+      ];
+    if (limiter.calls === undefined) return ['Your credential may not see its calls.'];
+    return excesses.length > 0 ? excesses : ['No call is waiting.'];
   }
-  // A rate also counts without a waiter, because a backlog asks again only when a call has ended.
-  const usedUp = rates.filter((rate) => rate.waiterCount > 0 || shareOf(rate) >= 1).map(rateName);
-  if (usedUp.length > 0) {
-    const rest = calls?.holderCount ? ' Some of its holders may not have started yet.' : '';
-    return [`Its callers wait for the ${AND.format(usedUp)}, which recent starts have used up.${rest}`, BACKLOG];
-  }
-  const uses = rates.map((rate) => `${Math.floor(100 * shareOf(rate))} % of the ${rateName(rate)}`);
-  const use = uses.length === 0 ? [] : [`Recent starts have used ${AND.format(uses)}.`];
-  const isFull = calls !== undefined && (calls.waiterCount > 0 || calls.holderCount >= (calls.limit ?? 1));
-  return isFull ? ['Its callers wait for the concurrency.', ...use, BACKLOG] : ['No limit is used up.', ...use];
+  // The calls that wait for a rate hold the permits of the concurrency.
+  const limit = awaitedRates.length > 0 ? AND.format(awaitedRates.map(rateName)) : 'concurrency';
+  const oldest =
+    first.since === undefined ? '' : ` The oldest has waited for at least ${elapsedText(first.since, nowMs)}.`;
+  return [
+    `Calls of ${counted(instances.length, 'instance')} wait for the ${isPaused(limiter) ? 'end of the pause' : limit}.${oldest}`,
+    ...excesses,
+  ];
 }
 
-function concurrencyOf(calls: NameInfo | undefined): number | undefined {
-  return calls?.limit === LIMITS.maxPermits ? undefined : (calls?.limit ?? undefined);
+/** Describes the number of an instance's waiting calls, like `297` or `1 or more`. */
+export function backlogText({ backlog, seenCount }: WaitingInstance): string {
+  return backlog?.toLocaleString('en-US') ?? `${seenCount} or more`;
 }
 
-function shareOf({ semaphore, limit }: NameInfo): number {
-  return (semaphore?.taken ?? 0) / (limit ?? 1);
+export function waitingInstanceText(instance: WaitingInstance, nowMs: number): string {
+  const oldest = instance.since === undefined ? '' : `, the oldest for at least ${elapsedText(instance.since, nowMs)}`;
+  return `${ownerText(instance)} has ${backlogText(instance)} waiting${oldest}.`;
 }
 
 function rateName({ name }: NameInfo): string {
@@ -62,17 +86,14 @@ function rateName({ name }: NameInfo): string {
   return key === undefined ? 'rate' : `rate ${printable(key, 'name')}`;
 }
 
-/** Only holders and waiters name the period, and the size of a rate whose permits are shares. */
-function limitText(rate: NameInfo, calls: NameInfo | undefined): string | undefined {
-  const isNamed = parseLimiterName(rate.name)?.key !== undefined;
-  const marks = [
-    ...marksOf([...rate.holders, ...rate.waiters], LIMITER_METADATA.start),
-    ...(isNamed ? [] : marksOf([...(calls?.holders ?? []), ...(calls?.waiters ?? [])], LIMITER_METADATA.call)),
-  ];
-  const [smallest] = marks.flatMap((mark) => rateOfMark(mark) ?? []).sort((a, b) => a.count - b.count);
-  const isShared = isNamed && rate.limit === LIMITS.maxRatePermits;
-  const count = isShared ? smallest?.count : rate.limit;
-  if (count === undefined || count === null) return undefined;
-  const per = smallest === undefined ? '' : ` per ${durationText(smallest.perMs)}`;
-  return `${isNamed ? 'the' : 'a'} ${rateName(rate)} of ${count.toLocaleString('en-US')}${per}`;
+function rateText({ key, count, perMs }: KnownRate): string {
+  const size = `${count === undefined ? 'at least ' : ''}${(count ?? LIMITS.maxRatePermits).toLocaleString('en-US')}`;
+  const period = perMs === undefined ? 'a period that this node does not report' : periodText(perMs);
+  return `${key === undefined ? 'a rate' : `the rate ${printable(key, 'name')}`} of ${size} per ${period}`;
+}
+
+/** Unlike `durationText`, this does not round. */
+function periodText(ms: number): string {
+  const [unit, unitMs] = PERIOD_UNITS.find(([, length]) => ms % length === 0) ?? ['ms', 1];
+  return `${ms / unitMs} ${unit}`;
 }

@@ -180,7 +180,7 @@ export function explainChain(
       ? explainItem(first.name, item, nowMs)
       : explain(names, nowMs, isDeadlock);
   const hasCalls = limiter.part.role === 'calls' && first.holderCount > 0;
-  return [...explainLimiter(first.name, limiter), ...(hasCalls ? explain(names, nowMs, isDeadlock) : [])];
+  return [...explainLimiter(first.name, limiter, nowMs), ...(hasCalls ? explain(names, nowMs, isDeadlock) : [])];
 }
 
 /**

@@ -351,7 +351,9 @@ function reservationsOn(
       continue;
     }
     const metadata = room.isList ? {} : withinRoom(metadataOf(holder.extra?.metadata ?? []), room);
-    reservations.push({ ...reservationInfo(state, holder), ...metadata });
+    // The reservations of a limiter's rate have no other trace of its period.
+    const minHoldMs = room.isList || holder.mode !== MODE.permit ? 0 : (holder.extra?.minHoldMs ?? 0);
+    reservations.push({ ...reservationInfo(state, holder), ...metadata, ...(minHoldMs > 0 && { minHoldMs }) });
   }
   return { reservations, reservationCount };
 }

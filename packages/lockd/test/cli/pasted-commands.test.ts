@@ -48,20 +48,28 @@ describe.skipIf(LACKS_BASH)('the commands that the CLI prints, pasted into Bash'
     expect(await paste(error as string, 'lockd why', 'lists')).toContain('is a schedule');
   });
 
-  test.each([HOSTILE_PREFIX, 'tab\t/', 'plain/'])('reach a lock and a job with the prefix %j', async (prefix) => {
-    const client = await connect({ endpoints, prefix });
-    onTestFinished(() => client.close());
-    await client.once('mail', { key: `--${prefix}`, keep: '1h' }, () => {});
-    const why = await lockd('why', '--', `${prefix}mail`);
-    expect(await paste(why, 'lockd reset', 'lets')).toContain('is reset');
-    const noRecord = await paste(why, 'lockd reset', 'lets');
-    expect(JSON.parse(await paste(noRecord, 'lockd inspect', 'shows'))).toMatchObject({ name: `${prefix}mail` });
+  test.each([HOSTILE_PREFIX, 'tab\t/', 'plain/'])(
+    'reach a job, a limiter and a lock with the prefix %j',
+    async (prefix) => {
+      const client = await connect({ endpoints, prefix });
+      onTestFinished(() => client.close());
+      await client.once('mail', { key: `--${prefix}`, keep: '1h' }, () => {});
+      const why = await lockd('why', '--', `${prefix}mail`);
+      expect(await paste(why, 'lockd reset', 'lets')).toContain('is reset');
+      const noRecord = await paste(why, 'lockd reset', 'lets');
+      expect(JSON.parse(await paste(noRecord, 'lockd inspect', 'shows'))).toMatchObject({ name: `${prefix}mail` });
 
-    await client.withLock('sms', { minHold: '1h' }, () => {});
-    const name = `${prefix}sms`;
-    expect(await paste(await lockd('release', '--', name), 'lockd inspect', 'shows')).toContain('reserved for');
-    const holds = await paste(await lockd('history', '--', prefix), 'lockd history');
-    expect(await paste(holds, 'lockd ls', 'lists')).toContain('reserved for');
-    expect(await paste(await lockd('why', '--', name), 'lockd release', 'removes')).toContain('is free now');
-  });
+      const limiter = client.limiter('api', { rate: 1, per: '1h' });
+      await limiter.run(() => {});
+      const refusal = await limiter.run({ wait: 0 }, () => '').catch(String);
+      expect(await paste(refusal, 'lockd why', 'shows')).toContain('a rate of 1 per 1 h');
+
+      await client.withLock('sms', { minHold: '1h' }, () => {});
+      const name = `${prefix}sms`;
+      expect(await paste(await lockd('release', '--', name), 'lockd inspect', 'shows')).toContain('reserved for');
+      const holds = await paste(await lockd('history', '--', prefix), 'lockd history');
+      expect(await paste(holds, 'lockd ls', 'lists')).toContain('reserved for');
+      expect(await paste(await lockd('why', '--', name), 'lockd release', 'removes')).toContain('is free now');
+    },
+  );
 });

@@ -41,7 +41,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of a limiter with a backlog', { t
     expect(await why.textContent()).not.toContain('--force');
     await page.getByRole('link', { name: 'shop/api', exact: true }).click();
     await why.getByText('shop/api is held').waitFor();
-    await why.getByText('Its callers wait for the rate').waitFor();
+    await why.getByText('Calls of 1 instance wait for the rate').waitFor();
     await screenshot('limiter');
     await client.limiter('api', { rate: 2, per: '1h' }).pause('1h');
     await why.getByText('An instance has paused it').waitFor();

@@ -163,6 +163,36 @@ for (const { title, start, tags } of SITES)
       await page.getByText('has 25 items: 25 without an owner. Its last instance left').waitFor();
     });
 
+    test('the page of a limiter says that calls wait only if some do, and a paused one is on the overview', async () => {
+      const client = await site.connect({ prefix: 'limits/', metadata: { app: 'worker' } });
+      const limiter = client.limiter('api', { rate: 3, per: '1h' });
+      await Promise.all(range(3).map(() => limiter.run(() => {})));
+      const { page, screenshot, overflow } = await site.open('lock/limits/api', PHONE);
+      const says = async (text: string): Promise<void> => {
+        await page.getByLabel('Why').getByText(text).waitFor();
+        expect(await site.lockd('why', 'limits/api')).toContain(text);
+      };
+      await says('limits/api is a limiter with a rate of 3 per 1 h.');
+      await says('No call is waiting.');
+
+      const stop = new AbortController();
+      limiter.run({ signal: stop.signal }, () => {}).catch(() => {});
+      for (const _ of range(300)) limiter.run(() => {}).catch(() => {});
+      // The next call sends a request, which reports the backlog.
+      stop.abort();
+      await says('Calls of 1 instance wait for the rate. The oldest has waited for at least');
+      const row = page.locator('.card', { hasText: 'Waiting instances' }).getByRole('row', { name: 'app=worker' });
+      expect(await row.locator('[data-title="Waiting calls"]').textContent()).toBe('300');
+      expect(await overflow()).toBe(0);
+      await screenshot('limiter-backlog');
+
+      await client.limiter('mail', { concurrency: 2, rate: 10, per: '1s' }).pause('1h');
+      await page.getByRole('link', { name: 'Overview' }).click();
+      await page.getByLabel('Stalled work').getByRole('link', { name: 'limits/mail' }).click();
+      await page.getByText('limits/mail is a limiter with a concurrency of 2 and a rate of 10 per 1 s.').waitFor();
+      await screenshot('limiter-paused');
+    });
+
     test('an endless waiter is not called normal, and outranks the items of a new spread', async () => {
       const [client, rival] = [await site.connect({ prefix: 'rank/' }), await site.connect({ prefix: 'rank/' })];
       await client.acquire('deploy');

@@ -4,6 +4,7 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { lossText } from '../../explain/hold-text.ts';
 import { isUnused } from '../../explain/limiter-state.ts';
+import { isPaused } from '../../explain/limiter-waits.ts';
 import { roleOf } from '../../explain/lock-role.ts';
 import { type Chain, chainFrom, explainChain, type SpreadRoles } from '../../explain/lock-text.ts';
 import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
@@ -12,6 +13,7 @@ import { readItem, readSpread } from '../../explain/spread-state.ts';
 import { readUnfinished, timesIn, type UnfinishedState } from '../../explain/unfinished-state.ts';
 import { clusterNowMs } from './cluster-time.ts';
 import { EndBadge, History, isLoss, useHistory } from './history.tsx';
+import { WaitingInstances } from './limiter-view.tsx';
 import { KindBadge } from './locks-view.tsx';
 import { pageOf } from './pager.tsx';
 import {
@@ -145,6 +147,7 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
             {(item?.latest ?? spread?.leftAt) !== undefined && <Badge tone="warn">no owner</Badge>}
             {isLost && <EndBadge hold={latest} />}
             {info && <KindBadge info={info} part={limiter?.part} />}
+            {limiter && isPaused(limiter) && <Badge tone="warn">paused</Badge>}
             {schedule && <ScheduleBadge schedule={schedule} />}
             {isDeadlock && <Badge tone="bad">deadlock</Badge>}
           </div>
@@ -181,6 +184,7 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
       {row && <ScheduleSummary row={row} />}
       {unfinished && <Unfinished name={name} state={unfinished} paging={paging} />}
       {schedule && <Ticks schedule={schedule} marks={row?.ticks ?? []} madeUp={unfinished?.madeUp ?? []} />}
+      {limiter && <WaitingInstances limiter={limiter} />}
       {spread && spread.unowned > 0 && <UnownedItems route={route} spread={spread} />}
       {spread && spread.leftAt === undefined && <SpreadMembers spread={spread} />}
       {info && !isInner && !spread && (

@@ -1,0 +1,78 @@
+/** Finds the instances whose calls wait for a limiter. The CLI and the dashboard share this. */
+
+import { backlogOfMark, type HolderInfo, LIMITER_METADATA, type NameInfo, type Owner } from '@lockd/client/protocol';
+import type { LimiterState } from './limiter-state.ts';
+
+type Request = Pick<HolderInfo, 'session' | 'handle' | 'identity' | 'metadata' | 'since'>;
+
+export interface WaitingInstance extends Pick<Owner, 'session' | 'identity' | 'metadata'> {
+  /** How many of its calls the cluster sees waiting. More can be in its backlog. */
+  readonly seenCount: number;
+  /** How many were waiting when it sent its latest request, if that request says so. */
+  readonly backlog: number | undefined;
+  /** The oldest of its waiting calls was made no later than this. */
+  readonly since: number | undefined;
+}
+
+export interface LimiterWaits {
+  /** The instance with the oldest call first. */
+  readonly instances: readonly WaitingInstance[];
+  /** The locks of the rates that stop waiting calls, and of those for which an excess does. */
+  readonly awaitedRates: readonly NameInfo[];
+  readonly exceededRates: readonly NameInfo[];
+  /** In a pause: the permits that are older than it. Their calls may run, or wait. */
+  readonly unclearCount: number;
+}
+
+export function isPaused({ pause }: LimiterState): boolean {
+  return pause !== undefined && pause.holderCount + (pause.reservationCount ?? 0) > 0;
+}
+
+/**
+ * A waiting call is in the queue of the concurrency. Or it has that permit, and then waits in the queue of a rate, or
+ * polls a pause.
+ */
+export function waitsOf({ calls, pause, rates }: LimiterState): LimiterWaits {
+  const holders = (calls?.holders ?? []).filter(({ isDisconnected }) => isDisconnected !== true);
+  const pausedAt = Math.min(...[...(pause?.holders ?? []), ...(pause?.reservations ?? [])].map(({ token }) => token));
+  const inPause = holders.filter(({ token }) => token > pausedAt);
+  const queued = connectedWaiters(calls);
+  const callsFor = (rate: NameInfo): Request[] => connectedWaiters(rate).filter((waiter) => !isExcess(waiter));
+  const seen = Map.groupBy([...queued, ...inPause], ({ session }) => session);
+  const requests = Map.groupBy([...holders, ...queued], ({ session }) => session);
+  const instances = Array.from(
+    Map.groupBy([...queued, ...inPause, ...rates.flatMap(callsFor)], ({ session }) => session),
+    ([session, waiting]) => instanceOf(waiting, requests.get(session) ?? [], seen.get(session)?.length ?? 1),
+  );
+  return {
+    instances: instances.sort((a, b) => (a.since ?? 0) - (b.since ?? 0)),
+    // While all permits of the concurrency are in use, the next call has not asked for a used-up rate yet.
+    awaitedRates: rates.filter((rate) => callsFor(rate).length > 0 || shareOf(rate) >= 1),
+    exceededRates: rates.filter((rate) => connectedWaiters(rate).some(isExcess)),
+    unclearCount: Number.isFinite(pausedAt) ? holders.length - inPause.length : 0,
+  };
+}
+
+/** Returns the fraction of a rate that recent starts have used. */
+export function shareOf({ semaphore, limit }: NameInfo): number {
+  return (semaphore?.taken ?? 0) / (limit ?? 1);
+}
+
+function connectedWaiters(info: NameInfo | undefined): Request[] {
+  return (info?.waiters ?? []).filter(({ isSkipped }) => isSkipped !== true);
+}
+
+function isExcess({ metadata }: Request): boolean {
+  return backlogOfMark(metadata?.[LIMITER_METADATA.backlog])?.count === 0;
+}
+
+/** `requests` are the instance's requests for concurrency permits, of which only the latest has a current backlog. */
+function instanceOf(waiting: readonly Request[], requests: readonly Request[], seenCount: number): WaitingInstance {
+  const { session, identity, metadata: { group: _group, ...metadata } = {} } = waiting[0] as Request;
+  const latest = requests.toSorted((a, b) => a.handle - b.handle).at(-1);
+  const backlog = backlogOfMark(latest?.metadata?.[LIMITER_METADATA.backlog]);
+  const times = waiting.flatMap(({ since }) => since ?? []);
+  if (backlog !== undefined && latest?.since !== undefined) times.push(latest.since - backlog.waitedMs);
+  const since = times.length === 0 ? undefined : Math.min(...times);
+  return { session, ...(identity && { identity }), metadata, seenCount, backlog: backlog?.count, since };
+}
