@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { appendFile, mkdir, readdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { giveToOwner } from '../storage/directory-owner.ts';
 import { compact, type HistoryStore, sizesIn } from './history-lines.ts';
 
@@ -67,6 +68,10 @@ export class HistoryFiles implements HistoryStore {
       const bytes = await readFile(this.#pathOf(file)).catch(() => undefined);
       yield bytes === undefined ? { bytes: Buffer.alloc(0), isCut: true } : { bytes, isCut: followsLoss(files, place) };
     }
+  }
+
+  pause(): Promise<void> {
+    return setImmediate();
   }
 
   /** Moves the lines of a later history to the end of this one, and deletes that history. Neither may be in use. */

@@ -29,6 +29,8 @@ export interface HistoryStore {
    * Yields the stored lines in chunks, the newest chunk first. `isCut` means that the lines before the chunk are gone.
    */
   chunks(): AsyncIterable<{ readonly bytes: Buffer; readonly isCut: boolean }>;
+  /** Resolves when the node has had a chance to take a turn. A simulated store needs none. */
+  pause?(): Promise<void>;
 }
 
 /** A period for which the node's history is complete, except for the lock names in `Exceptions`. */
@@ -98,6 +100,10 @@ const HOLD_HEAD_BYTES = 128;
 /** The mark of an item. It cannot occur inside a text, where quotes are escaped. */
 const ITEM_MARK = new RegExp(`[{,]${RegExp.escape(JSON.stringify(ROLE_METADATA.item))}:"(\\d+)"`);
 const NEWLINE = 10;
+/** A search may pass over thousands of holds of a spread. */
+const OFFERS_PER_SLICE = 250;
+/** A search reads no further file after this many, so that it ends within the time that its caller allows. */
+const MAX_SLICES = 200;
 /** Maximum number of covered periods to keep. The time before them is reported as one gap. */
 const MAX_PERIODS = 1000;
 
@@ -136,10 +142,13 @@ export async function search(
   // Sorted with the latest span first.
   let spans: Span[] = open === undefined ? [] : [open];
   let removedUntil = -1;
-  let keyExpiryCount = 0;
+  let [keyExpiryCount, slices] = [0, 0];
   const isLostOnly = query.search?.isLostOnly === true;
   for await (const { bytes, isCut } of store.chunks()) {
-    offerHolds(bytes, query, found, () => keyExpiryCount++);
+    for (const _ of offerHolds(bytes, query, found, () => keyExpiryCount++)) {
+      slices++;
+      await store.pause?.();
+    }
     const own = spansIn(bytes);
     spans = spans.concat(own.toReversed());
     for (const removal of removalsIn(bytes))
@@ -149,7 +158,7 @@ export async function search(
     // shortly after its period ends. So the two oldest spans may have had records among the lost lines, and are
     // dropped.
     if (isCut) spans = spans.slice(0, -2);
-    if (found.isFull || (own[0]?.until ?? Number.POSITIVE_INFINITY) < query.since) break;
+    if (found.isFull || slices >= MAX_SLICES || (own[0]?.until ?? Number.POSITIVE_INFINITY) < query.since) break;
   }
   const complete = spans
     .filter(
@@ -177,13 +186,13 @@ function concerns({ except = [], exceptPrefixes = [] }: Exceptions, query: Histo
   );
 }
 
-/** Offers the records in `bytes` that match the query, latest first. */
-function offerHolds(
+/** Offers the records in `bytes` that match the query, latest first. Yields between batches of them. */
+function* offerHolds(
   bytes: Buffer,
   query: HistoryQuery,
   found: LossQuota | UnownedItems,
   onOmittedExpiry: () => void,
-): void {
+): Generator<void, void, void> {
   const { prefixes, isLostOnly = false, unownedAfter } = query.search ?? {};
   const readsMarks = prefixes !== undefined && (isLostOnly || unownedAfter !== undefined);
   if (prefixes?.length === 0) return;
@@ -191,6 +200,7 @@ function offerHolds(
     prefixes === undefined
       ? `${JSON.stringify(query.name)},`
       : JSON.stringify(commonPrefix(prefixes[0] ?? '', prefixes.at(-1) ?? '')).slice(0, -1);
+  let offered = 0;
   for (const [from, to] of rangesIn(bytes, NAME_START + start).toReversed()) {
     if (found.isFull) break;
     // Filter on the raw bytes first. Parsing every line as JSON could take seconds.
@@ -215,6 +225,7 @@ function offerHolds(
       return hold === undefined || prefixes === undefined ? hold : { name, ...hold };
     };
     found.offer(readsMarks ? itemOfMark(name, ITEM_MARK.exec(line)?.[1])?.spread : undefined, read, name);
+    if (++offered % OFFERS_PER_SLICE === 0) yield;
   }
 }
 
