@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { appendFile, mkdir, readdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
 import { giveToOwner } from '../storage/directory-owner.ts';
+import { realClock } from '../support/clock.ts';
 import { compact, type HistoryStore, sizesIn } from './history-lines.ts';
 
 const LIMITS: { readonly fileBytes: number; readonly totalBytes: number } = {
@@ -71,7 +71,7 @@ export class HistoryFiles implements HistoryStore {
   }
 
   pause(): Promise<void> {
-    return setImmediate();
+    return new Promise((resolve) => realClock.endOfTurn(resolve));
   }
 
   /** Moves the lines of a later history to the end of this one, and deletes that history. Neither may be in use. */

@@ -77,7 +77,7 @@ export function explainItem(name: string, { spread, hasMembers, latest }: ItemSt
   const [item, of] = [printable(name, 'name'), `the spread ${printable(spread, 'name')}`];
   if (latest === undefined)
     return [
-      `${item} is free, and no hold of it is recorded. The list of ${of} lacks this item, or no instance has started it since the records begin.`,
+      `${item} is free, and no hold of it is recorded. The list of ${of} lacks this item, or the history lacks its attempts, as after a gap or on a node of an earlier release.`,
     ];
   const heldFor = preciseDurationText(Math.max(0, latest.until - latest.since));
   return [

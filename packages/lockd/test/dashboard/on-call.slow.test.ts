@@ -85,7 +85,10 @@ for (const { title, start, tags } of SITES)
       await (await client.acquire('export:eu', { steal: true })).release();
       (await site.spread({ prefix: 'losses/', sessionTtl: '5s' }, { count: 250 })).child.kill('SIGKILL');
       await until('the losses', async () => (await client.list('sync')).length === 0);
-      expect(await site.lockd('history', '--lost')).toContain('losses/export:eu');
+      const losses = await site.lockd('history', '--lost');
+      expect(losses).toContain('losses/export:eu');
+      const more = await site.lockd(...pastedArguments(commandIn(losses, 'lockd history --prefix')));
+      expect(more.match(/losses\/sync\/t/g)).toHaveLength(200);
       expect(await site.lockd('why', 'losses/export:eu')).toContain('lost the lock: taken by force');
 
       const { page, screenshot } = await site.open('overview');

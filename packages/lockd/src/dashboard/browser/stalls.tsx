@@ -25,7 +25,7 @@ export function StallNotice(): JSX.Element | null {
   const { spreads, spreadCount, pausedLimiters, pausedLimiterCount } = data;
   if (spreadCount + pausedLimiterCount === 0) return null;
   return (
-    <ul class="card data notice warn stalls" aria-label="Stalled work">
+    <ul class="card data stalls" aria-label="Stalled work">
       {spreads.map((spread) => (
         <li key={spread.name}>
           The spread <LockLink name={spread.name} /> {stallText(spread, clusterNowMs())}
