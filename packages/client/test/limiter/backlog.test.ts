@@ -8,7 +8,7 @@ const loads = fc.constantFrom(0.01, 0.05, 0.3, 1, 4);
 const calls = fc.record({ group: fc.constantFrom(...GROUPS), load: loads });
 
 function enter(backlog: Backlog, group: string, load: number, concurrency: number): BacklogEntry {
-  const entry = new BacklogEntry(group, () => ({ concurrency, load }));
+  const entry = new BacklogEntry(group, () => ({ concurrency, load }), 0);
   backlog.enter(entry, false);
   return entry;
 }

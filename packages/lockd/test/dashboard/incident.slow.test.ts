@@ -68,7 +68,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of a follower after an incident',
 
   test('the page of a lost lock names the loss as the CLI does, and nothing on it is green', async () => {
     const { page, screenshot } = await browser.open(follower, { view: `lock/${LOST}` });
-    await page.getByLabel('Why').getByText('lost: maxHold expired').waitFor();
+    await page.getByLabel('Why').getByText('lost the lock: maxHold expired').waitFor();
     expect(await page.locator('main .badge.bad').allTextContents()).toEqual(Array(2).fill('lost: maxHold expired'));
     expect(await page.locator('main .badge.good').count()).toBe(0);
     await screenshot('lock-lost');
@@ -110,7 +110,8 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of a follower after an incident',
       );
     await screenshot('schedules-errors');
     await page.getByRole('link', { name: 'string' }).click();
-    await page.getByText(/threw an error on .* has reported the error to onError/).waitFor();
+    await page.getByText('threw a value that has no name').waitFor();
+    await page.getByText('has reported them to onError').waitFor();
   });
 
   test('a browser whose clock is ahead does not show a healthy schedule as overdue', async () => {

@@ -82,7 +82,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', () => {
     const { page, overflow } = await browser.open(node, { width: 390, view: 'locks' });
 
     await page.getByRole('table').waitFor();
-    expect(await page.locator('td a').allTextContents()).toEqual([...shown.values()]);
+    expect(await page.locator('[data-title=Lock] a').allTextContents()).toEqual([...shown.values()]);
     expect(await page.locator('.owner').first().textContent()).toContain(String.raw`"k\u202e"="<b>a</b> owner=root"`);
     for (const text of shown.values()) {
       expect(await overflow()).toBe(0);
