@@ -60,7 +60,7 @@ describe.skipIf(process.platform !== 'linux')("onCrash: 'release' on several mac
         HANG_MS,
       );
     }
-    expect(await cli(1, 'why', 'job')).toContain('its process crashed');
+    expect(await cli(1, 'why', 'job')).toContain('lost the lock: the process crashed');
     expect(await cli(2, 'history', 'job')).toContain('the process crashed');
 
     await expectFreed(leader, waiter);
