@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { LIMITS } from '../../src/protocol/index.ts';
+import { RateLimit } from '../../src/limiter/rate-limit.ts';
+import { LIMITS, periodOfMinHold } from '../../src/protocol/index.ts';
 import { costOf, FakeSemaphore, namedRates, shares, sum } from './fake-semaphore.ts';
 
 const rates = namedRates(1000, 60_000, 86_400_000);
@@ -32,3 +33,11 @@ test('trimming refunds any number of permits exactly for a long period, and othe
     }),
   );
 });
+
+test.each([1, 100, 250, 1000, 1500, 10_000, 30_000, 45_000, 60_000, 100_000, 3_600_000, 86_400_000])(
+  'the minHold of a rate shows its period of %i ms',
+  (perMs) => {
+    const { minHoldMs } = new RateLimit({ key: undefined, wireName: 'a', count: 1, perMs, defaultCost: 1 });
+    expect(periodOfMinHold(minHoldMs)).toBe(perMs);
+  },
+);

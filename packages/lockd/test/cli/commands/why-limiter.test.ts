@@ -1,6 +1,4 @@
-import { periodOfMinHold } from '@lockd/client/protocol';
 import { expect, onTestFinished, test } from 'vitest';
-import { RateLimit } from '../../../../client/src/limiter/rate-limit.ts';
 import { why } from '../../../src/cli/commands/why.ts';
 import { TestCluster } from '../../../src/testing/test-cluster.ts';
 import { simulatedCli } from '../../support/simulated-cli.ts';
@@ -144,11 +142,3 @@ test('lockd why does not take a lock with the name of a rate for a limiter', asy
   await start(1, () => one.withLock('euro/rate', { minHold: '1h' }, () => {}));
   expect(`${await whyOf('euro')}${await whyOf('euro/rate')}`).not.toContain('limiter');
 });
-
-test.each([1, 100, 250, 1000, 1500, 10_000, 30_000, 45_000, 60_000, 100_000, 3_600_000, 86_400_000])(
-  'the minHold of a rate shows its period of %i ms',
-  (perMs) => {
-    const { minHoldMs } = new RateLimit({ key: undefined, wireName: 'a', count: 1, perMs, defaultCost: 1 });
-    expect(periodOfMinHold(minHoldMs)).toBe(perMs);
-  },
-);
