@@ -42,7 +42,7 @@ export const PRIVATE_HOOKS: readonly { readonly hook: string; readonly source: s
   {
     hook: 'aborted',
     source: 'packages/client/src/locks/listened-signal.ts',
-    check: 'packages/lockd/test/with-clients/leftovers.test.ts',
+    check: 'packages/lockd/test/with-clients/locks/leftovers.test.ts',
   },
   // `noProcessWarnings` of `process`
   {

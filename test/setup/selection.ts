@@ -14,7 +14,7 @@ export const thorough = [
   'packages/lockd/test/lock-table/state/queue-index.test.ts',
   'packages/lockd/test/node/{disk-handover,replace,scaling}.test.ts',
   'packages/lockd/test/testing/{coming-from,scheduler-recipes}.test.ts',
-  'packages/lockd/test/with-clients/{round-trips,spread-faults}.test.ts',
+  'packages/lockd/test/with-clients/{calls/round-trips,spread/spread-faults}.test.ts',
   'packages/raft/test/readme.test.ts',
   'packages/raft/test/log/damage/{full-volume,power-failure}.test.ts',
   'test/{released-types,unloading-page}.test.ts',

@@ -3,8 +3,8 @@ import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { failInvoicesOf } from '../support/failed-items.ts';
 import { commandIn, HOSTILE_PREFIX, LACKS_BASH, pastedArguments } from '../support/shell.ts';
-import { range } from '../with-clients/each-fixture.ts';
-import { aborted } from '../with-clients/spread-fixture.ts';
+import { range } from '../with-clients/each/each-fixture.ts';
+import { aborted } from '../with-clients/spread/spread-fixture.ts';
 import { LACKS_CHROMIUM, useBrowser } from './browser.ts';
 import { embeddedSite, type Site, standaloneSite } from './sites.ts';
 

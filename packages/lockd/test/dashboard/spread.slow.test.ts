@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LockNode } from '../../src/node/lock-node.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { aborted } from '../with-clients/spread-fixture.ts';
+import { aborted } from '../with-clients/spread/spread-fixture.ts';
 import { LACKS_CHROMIUM, useBrowser } from './browser.ts';
 
 describe.skipIf(LACKS_CHROMIUM)('the dashboard of a spread and an election', { timeout: 120_000 }, () => {

@@ -7,7 +7,7 @@ import { freePorts, LockdProcess, Release, until } from '@lockd/testkit';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { failTick } from '../../../src/cli/commands/fail-tick.ts';
 import { runMain } from '../../support/run-main.ts';
-import { setUp, untilAborted } from '../../with-clients/schedule-fixture.ts';
+import { setUp, untilAborted } from '../../with-clients/schedule/schedule-fixture.ts';
 
 // The test cluster supplies a client's network and clock. This lets it supply them to a released client too.
 vi.mock('@lockd/client/for-embed', async (original) => {

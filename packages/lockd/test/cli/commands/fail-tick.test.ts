@@ -2,7 +2,7 @@ import { LockdError } from '@lockd/client';
 import { tickRecordType } from '@lockd/client/schedule-format';
 import { expect, test, vi } from 'vitest';
 import { failTick } from '../../../src/cli/commands/fail-tick.ts';
-import { DAILY, never, setUp, untilAborted } from '../../with-clients/schedule-fixture.ts';
+import { DAILY, never, setUp, untilAborted } from '../../with-clients/schedule/schedule-fixture.ts';
 
 async function withOperator() {
   const fixture = await setUp();

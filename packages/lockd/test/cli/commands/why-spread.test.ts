@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { inspect, list } from '../../../src/cli/commands/inspect.ts';
 import { why } from '../../../src/cli/commands/why.ts';
 import { simulatedCli } from '../../support/simulated-cli.ts';
-import { aborted, open } from '../../with-clients/spread-fixture.ts';
+import { aborted, open } from '../../with-clients/spread/spread-fixture.ts';
 
 async function setUp(count?: number) {
   const cli = simulatedCli();
