@@ -1,42 +1,40 @@
 import { countAsHandled, Deferred } from '../errors/deferred.ts';
 import { DeadlineHeap, type HeapEntry } from '../time/deadline-heap.ts';
 
-/** Converts a call's `load` into the integer units of virtual time, by which `Backlog` orders the groups. */
+/** The units of virtual time that a `load` of 1 takes. `Backlog` orders the groups by virtual time. */
 const VIRTUAL_TIME_PER_LOAD = 10_000;
 /**
- * Orders groups that have the same virtual finish time. Each group's time gets the fraction `arrivals / TIE_BREAKERS`
- * added, so that the group which arrived first is admitted first.
+ * Breaks ties between groups with the same virtual finish time. `arrivals / TIE_BREAKERS` is added to each finish time,
+ * so that the call which was scheduled first is admitted first.
  */
 const TIE_BREAKERS = 2 ** 20;
 /**
- * The backlog stops admitting calls when the `load` of the admitted ones adds up to this. It stands for 1, with a
- * tolerance for floating-point errors in the sum.
+ * The backlog stops admitting calls when the admitted calls have this total `load`. The value is just below 1, to allow
+ * for floating-point errors in the sum.
  */
 const FULL_LOAD = 0.999;
 
-/** What the backlog must know about a call to admit it. */
+/** The figures that decide whether the backlog has room for a call. */
 export interface Demand {
   /** The limiter's `concurrency`, which also bounds the number of admitted calls. */
   readonly concurrency: number;
-  /**
-   * The call's estimate as a fraction of the rate's `maxRequestedCost`, for the rate where that fraction is largest.
-   */
+  /** The call's estimate divided by the rate's `maxRequestedCost`. With several rates, the largest quotient counts. */
   readonly load: number;
 }
 
 /**
- * One call in the backlog. Its promise resolves when the call is admitted. The entries of a group form a linked list,
- * so that a cancelled entry is removed, and its memory freed, at once.
+ * One call in the backlog. The entry's promise resolves when the call is admitted. The entries of a group form a linked
+ * list, so that the entry of an aborted call can be removed at once.
  */
 export class BacklogEntry extends Deferred<void> {
   readonly groupName: string;
-  /** Returns the call's present demand, which `setLimits` can change while the call waits. */
+  /** Returns the call's current `Demand`. `setLimits` can change the demand while the call waits. */
   readonly demand: () => Demand;
   previous: BacklogEntry | undefined;
   next: BacklogEntry | undefined;
   /** The demand with which the call was admitted. Undefined until then. */
   admitted: Demand | undefined;
-  /** When the call was made, on the monotonic clock, and the calls of any group that were made before and after it. */
+  /** When the call was made, on the monotonic clock. `older` and `newer` link the calls of all groups in this order. */
   readonly madeMs: number;
   older: BacklogEntry | undefined;
   newer: BacklogEntry | undefined;
@@ -52,7 +50,10 @@ export class BacklogEntry extends Deferred<void> {
 
 /** The calls of one group that are not admitted yet, in their order of arrival. */
 class Group implements HeapEntry {
-  /** The virtual finish time of the group's first call. It is not in milliseconds: `DeadlineHeap` dictates the name. */
+  /**
+   * The virtual finish time of the group's first call. `DeadlineHeap` requires the name `dueMs`, but the unit is not
+   * milliseconds.
+   */
   dueMs = 0;
   heapIndex = -1;
   size = 0;
@@ -79,17 +80,18 @@ class Group implements HeapEntry {
 }
 
 /**
- * Calls of one limiter that wait in this process. The backlog admits only a few of them at a time, and only an admitted
- * call sends requests to the cluster.
+ * The waiting calls of one local queue. The backlog admits only a few calls at a time. Only an admitted call sends
+ * requests to the cluster.
  *
- * The order is that of fair queuing. The first call of each group has a virtual finish time: the backlog's virtual time
- * when the call became first, plus the call's load. The call with the earliest finish time is admitted next, and the
- * virtual time advances to that finish time. So all waiting groups are admitted the same load.
+ * Calls are admitted by fair queuing, so each waiting group gets an equal share of the admitted `load`. The backlog has
+ * a counter, the virtual time. When a call reaches the front of its group, it gets a virtual finish time: the current
+ * virtual time plus the call's `load`. The call with the earliest finish time is admitted next, and the virtual time
+ * advances to that call's finish time.
  */
 export class Backlog {
-  /** The number of calls that have entered and not left, whether they are admitted or not. */
+  /** The number of calls that are in the backlog, including admitted calls that have not left yet. */
   size = 0;
-  /** The first of those calls. */
+  /** The call that has been in the backlog longest. */
   oldest: BacklogEntry | undefined;
   #newest: BacklogEntry | undefined;
   readonly #groups = new Map<string, Group>();
@@ -99,9 +101,9 @@ export class Backlog {
   #admittedCount = 0;
   #admittedLoad = 0;
   /**
-   * The most calls that may be admitted at once. It grows while concurrency permits are free, so that the time of a
-   * commit does not limit the throughput. It shrinks while they are not, so that a new group finds few calls ahead of
-   * it in the cluster's queue.
+   * The most calls that may be admitted at once. The limit grows while concurrency permits are free, so that commit
+   * latency does not cap the throughput. The limit shrinks while calls queue for permits, so that a new group finds few
+   * calls ahead of it in the cluster's queue.
    */
   #maxAdmitted = Number.POSITIVE_INFINITY;
 
@@ -129,7 +131,8 @@ export class Backlog {
   }
 
   /**
-   * Removes a call that has started or failed. `wasQueued` is true if the cluster queued it for a concurrency permit.
+   * Removes a call that has started or failed. `wasQueued` is true if the cluster queued the call for a concurrency
+   * permit.
    */
   leave(entry: BacklogEntry, wasQueued: boolean): void {
     const { admitted, older, newer } = entry;

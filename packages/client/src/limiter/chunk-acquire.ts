@@ -11,7 +11,9 @@ import type { Instant } from '../time/clock.ts';
 export interface Grant {
   readonly session: Session;
   readonly handle: number;
-  /** When the client sent a message that preceded the grant, or its latest re-entry. The `minHold` began after that. */
+  /**
+   * A time that is known to precede the grant, or the grant's latest re-entry. So the `minHold` began after this time.
+   */
   readonly grantedAfter: Instant;
 }
 
@@ -20,7 +22,7 @@ interface ChunkAcquireSpec {
   readonly options: AcquireOptions & { readonly minHoldMs: number };
   readonly isTry: boolean;
   /**
-   * The chunk's earlier grant, if any. While that grant lasts, the acquire re-enters it, and so does not have to queue.
+   * The chunk's earlier grant, if any. If the earlier grant still lasts, the acquire re-enters it instead of queuing.
    */
   readonly earlier: Grant | undefined;
   onQueued(): void;
@@ -28,8 +30,8 @@ interface ChunkAcquireSpec {
 }
 
 /**
- * Ends a grant. With `keepsMinHold`, its permits stay taken until their `minHold` ends. Otherwise they are free at
- * once.
+ * Ends a grant. With `keepsMinHold`, the permits are released, and stay taken until their `minHold` ends. Otherwise
+ * they are cancelled, and are free at once.
  */
 export function endGrant(
   core: ClientCore,
@@ -42,9 +44,9 @@ export function endGrant(
 }
 
 /**
- * The acquire of one chunk of a `PermitSet`. Unlike an ordinary acquire, its `minHold` applies from the grant on,
- * without a confirmation from the client. No function runs under these permits, so the session stops tracking them once
- * they are granted, and `close()` does not wait for them.
+ * The acquire of one chunk of a `PermitSet`. The chunk's `minHold` applies as soon as it is granted, whereas an
+ * ordinary acquire needs the client's confirmation first. No function runs under a chunk's permits, so the session
+ * stops tracking them at the grant. `close()` therefore does not wait for them.
  */
 export class ChunkAcquire extends Acquire {
   readonly hasHold = false;
@@ -66,7 +68,7 @@ export class ChunkAcquire extends Acquire {
     countAsHandled(this.#answered.promise);
   }
 
-  /** Sends the acquire. Resolves when it is granted or cancelled, and rejects if it is refused. */
+  /** Sends the acquire. Resolves when the acquire is granted or cancelled, and rejects if the cluster refuses it. */
   send(): Promise<void> {
     this.#session.submit(this);
     this.#core.flushSoon();
@@ -95,8 +97,8 @@ export class ChunkAcquire extends Acquire {
   message(session: number, seq: number, acked: number): ClientMessage {
     const { wireName, options, isTry, earlier } = this.#spec;
     const sent = this.isReentry && earlier !== undefined ? { ...options, reenter: [earlier.handle] } : options;
-    // The `minHold` is also sent as the lease, so that the permits of a crashed process need not wait for its session
-    // to end.
+    // The `minHold` is also sent as the lease, so that a crashed process's permits are freed even if its session lasts
+    // longer.
     return ['acquire', session, seq, acked, wireName, isTry ? 0 : LIMITS.maxDurationMs, options.minHoldMs, sent];
   }
 
@@ -111,8 +113,8 @@ export class ChunkAcquire extends Acquire {
     if (this.#isOver) return;
     const session = this.#session;
     this.#end();
-    // For a re-entry, `shares` is the handle of the earlier grant. The re-entry has restarted that grant's `minHold`, so
-    // the earlier handle is kept, and the new one is given up.
+    // For a re-entry, `shares` is the handle of the earlier grant. The re-entry has restarted the earlier grant's
+    // `minHold`, so the chunk keeps the earlier handle, and cancels the new handle.
     if (detail?.shares !== undefined) this.#undo();
     const grantedAfter = session.notBefore(detail?.after ?? this.seq, this) as Instant;
     this.#spec.onGranted({ session, handle: detail?.shares ?? this.seq, grantedAfter });
@@ -120,7 +122,8 @@ export class ChunkAcquire extends Acquire {
   }
 
   refused(refusal: Refusal): undefined {
-    // A queued acquire is refused if `setLimits` lowers the limit below its size. The batch should then try again.
+    // The cluster refuses a queued acquire if `setLimits` lowers the semaphore's limit below the chunk's size. Mark the
+    // refusal as retryable, so that the batch tries again.
     this.abandoned(refusalError(this.needsUpdates ? { ...refusal, retryable: true } : refusal));
   }
 

@@ -9,7 +9,8 @@ import { FRESH_MS } from './rate-limit.ts';
 import { CONCURRENCY } from './wait-reason.ts';
 
 /**
- * A group's name is cut to this length in the permit's metadata. Only operators read it, so it must not fail the call.
+ * The longest group name in a permit's metadata. The name is only shown to operators, so a longer name is shortened
+ * instead of failing the call.
  */
 const MAX_GROUP_SHOWN = 200;
 
@@ -17,7 +18,10 @@ interface PermitRequest {
   readonly name: string;
   readonly group: string;
   readonly limits: Limits;
-  /** Set if the call has waited. Operators can see the backlog only in the permit's metadata. */
+  /**
+   * A summary of the backlog, if the call has waited. It is sent in the permit's metadata, so that operators can see
+   * the backlog.
+   */
   readonly backlog: BacklogSummary | undefined;
   readonly isTry: boolean;
   readonly background: boolean;
@@ -26,8 +30,8 @@ interface PermitRequest {
 }
 
 /**
- * A permit of the semaphore that has the limiter's name, from its grant until its call starts. Every call runs under
- * such a permit, which enforces the `concurrency`.
+ * A call's concurrency permit, from the grant until the call starts. Every call needs one, even if the limiter has no
+ * `concurrency`.
  */
 export class ConcurrencyPermit {
   readonly lock: HeldLock;
@@ -43,13 +47,13 @@ export class ConcurrencyPermit {
       this.#endRenewals = HeldLock.holdOf(lock).host.timers.every(leaseMs / 3, () => void this.renew());
   }
 
-  /** Waits for a permit. With `isTry`, it throws the wait reason `CONCURRENCY` instead if no permit is free. */
+  /** Waits for a permit. If no permit is free, a try throws the wait reason `CONCURRENCY` instead. */
   static async acquire(context: LimiterContext, request: PermitRequest): Promise<ConcurrencyPermit> {
     const { acquiring, core } = context.parts;
     const { name, group, limits, backlog, isTry, background, signal, onQueued } = request;
     const { concurrency, mark, maxHoldMs = 0 } = limits;
     // A lease frees the permit after `maxHold`, even if this process has crashed. Without a `concurrency`, no call
-    // waits for the permit, so it needs no lease.
+    // waits for the permit, so the permit needs no lease.
     const lease = maxHoldMs > 0 && hasConcurrency(limits) ? leaseFor(maxHoldMs + FRESH_MS) : undefined;
     const metadata = {
       [LIMITER_METADATA.call]: mark,
@@ -71,7 +75,10 @@ export class ConcurrencyPermit {
     }
   }
 
-  /** Whether a call may start under the permit: it is still held, and its lease will last for the whole `maxHold`. */
+  /**
+   * Whether a call may start under the permit: the permit is still held, and its lease will last for the whole
+   * `maxHold`.
+   */
   get isValid(): boolean {
     return this.lock.held && HeldLock.holdOf(this.lock).leaseRemainingMs >= this.#maxHoldMs;
   }
@@ -81,7 +88,7 @@ export class ConcurrencyPermit {
     if (this.#leaseMs !== undefined && this.lock.held) await this.lock.extend(this.#leaseMs).catch(() => {});
   }
 
-  /** Stops renewing the lease, and returns the permit's lock. The caller must release that lock. */
+  /** Stops renewing the lease, and returns the permit's lock. The caller must release the lock. */
   use(): HeldLock {
     this.#endRenewals?.();
     return this.lock;

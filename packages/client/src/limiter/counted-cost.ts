@@ -5,20 +5,24 @@ import type { PoolRef } from './pool-registry.ts';
 import type { RateLimit } from './rate-limit.ts';
 
 /**
- * The cost of one call for one rate, while a permit pool counts it. Once the call has started, its real cost, up to the
- * estimate, stays covered for at least a period: in the pool until a timer subtracts it, or by permits that the pool
- * has released.
+ * The cost of one call for one rate, as the rate's pool counts it. After the call's start, permits cover the real cost,
+ * up to the estimate, for at least a period. Either the pool holds the permits until a timer subtracts the cost, or the
+ * pool releases them and their `minHold` keeps them taken.
  *
- * The owner calls either `discard`, or `begin` and then `end`.
+ * Call `begin` and then `end` if the call starts, and `discard` if it does not.
  */
 export class CountedCost {
   readonly #context: LimiterContext;
   readonly #rate: RateLimit;
   /**
-   * The `grantedAfter` of the call's permit set. The pool may cover the cost with other sets, but only with newer ones.
+   * The `grantedAfter` of the call's permit set. The pool may later cover the cost with a newer set, but never with an
+   * older set.
    */
   readonly #grantedAfter: Instant;
-  /** The pool that counts the cost. Undefined once the cost is discarded, has expired, or is left to its `minHold`. */
+  /**
+   * The pool that counts the cost. Undefined once the cost is discarded or has expired. For a rate that is timed by the
+   * leader, undefined once no refund can follow.
+   */
   #ref: PoolRef | undefined;
   #cost: number;
   /** The latest time at which the call's request is assumed to reach the provider, on the monotonic clock. */
@@ -34,7 +38,7 @@ export class CountedCost {
   }
 
   /**
-   * Adds a granted permit set to its rate's pool, and returns an object for each of the `costs` that the set covers.
+   * Adds a granted permit set to its rate's pool. The set covers the `costs`. Returns a `CountedCost` for each cost.
    */
   static addAll(context: LimiterContext, set: PermitSet, costs: readonly number[]): CountedCost[] {
     const grantedAfter = set.grantedAfter as Instant;
@@ -46,7 +50,7 @@ export class CountedCost {
     return this.#rate.isFresh(this.#grantedAfter, now);
   }
 
-  /** Subtracts the whole cost from the pool, because the call will not start, or because its period is over. */
+  /** Subtracts the whole cost from the pool, because the call will not start, or because the cost has expired. */
   discard(): void {
     this.#ref?.pool.subtract(this.#cost);
     this.#unref();
@@ -55,12 +59,12 @@ export class CountedCost {
   /** Called as the call's function starts. */
   begin(nowMs: number): void {
     const { marginMs, isTimedByLeader, key } = this.#rate;
-    // Freeing permits takes a commit, and that time is part of the margin. So the timer that expires the cost can fire
-    // that much earlier.
+    // A cancel frees permits only after its commit. So the timer that expires the cost can fire early by the duration
+    // of a commit, and the permits still stay taken for the whole margin.
     this.#arrivesByMs = nowMs + marginMs - Math.min(this.#context.fastestCommitMs, marginMs / 4);
     if (!isTimedByLeader) this.#expireAfter(this.#arrivesByMs - nowMs);
-    // The leader times this rate, and the option `rate` has no refunds, so the pool need not wait for the call's end.
-    // Once the pool has released the permits, the cluster can report to refused callers when they become free.
+    // The option `rate` has no refunds, so if it is timed by the leader, the pool can release the permits before the
+    // call ends. They then become a reservation, whose end the cluster can report to refused calls.
     else if (key === undefined) this.#unref();
   }
 
@@ -69,12 +73,15 @@ export class CountedCost {
     if (realCost < this.#cost) this.#ref?.pool.subtract(this.#cost - realCost);
     this.#cost = Math.min(this.#cost, realCost);
     if (this.#rate.isTimedByLeader) this.#unref();
-    // A function that has ended has had its response, so its request has arrived, and the rest of the margin is not
-    // needed.
+    // The function has ended, so its request has already reached the provider. The period therefore begins now, without
+    // the rest of the margin.
     else if (nowMs < this.#arrivesByMs) this.#expireAfter(0);
   }
 
-  /** Sets the timer that subtracts the cost a period after the request's arrival, which is `travelMs` from now. */
+  /**
+   * Sets the timer that subtracts the cost one period after the request reaches the provider. The request is assumed to
+   * arrive `travelMs` from now.
+   */
   #expireAfter(travelMs: number): void {
     this.#cancelTimer?.();
     const ms = travelMs + this.#rate.perMs;

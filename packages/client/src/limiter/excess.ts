@@ -4,14 +4,17 @@ import { CountedCost } from './counted-cost.ts';
 import { PermitSet } from './permit-set.ts';
 import type { RateLimit } from './rate-limit.ts';
 
-/** Shows operators that no call waits for these permits. */
+/**
+ * Metadata for the acquire of an excess. It reports an empty backlog, so that operators do not mistake the acquire for
+ * a waiting call.
+ */
 const NO_CALL = { [LIMITER_METADATA.backlog]: backlogMark({ count: 0, waitedMs: 0 }) };
 
 /**
  * Acquires permits for an excess, which is what a call has cost beyond its estimate. If the rate is used up, the
- * acquire waits in the semaphore's queue, and so delays later calls. If the process ends during that wait, the excess
- * is not counted. Resolves when the acquire is granted, is queued or has failed, and at the latest after the client's
- * `releaseTimeout`.
+ * acquire waits in the semaphore's queue, and so delays later calls. If the process ends while the acquire is queued,
+ * the excess is not counted. Resolves when the acquire is granted, is queued or has failed, and at the latest after the
+ * client's `releaseTimeout`.
  */
 export function countExcess(context: LimiterContext, rate: RateLimit, excess: number): Promise<void> {
   const { parts, waitingExcesses } = context;

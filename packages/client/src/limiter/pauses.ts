@@ -11,12 +11,13 @@ import {
   pauseNameOf,
 } from '../protocol/index.ts';
 
-/** For how long the calls of one limiter share a read of its pause, instead of sending their own. */
+/** How long a read of a limiter's pause is cached, so that the limiter's calls can share one read. */
 const CACHE_MS = 100;
 
 /**
- * Reads and writes the pauses of limiters. A pause is a permit of the semaphore `NAME/lockd:pause` that is released at
- * once, with the pause's length as its `minHold`. The limiter is paused while that semaphore has a reservation.
+ * Reads and writes the pauses of limiters. To write a pause, the client acquires a permit of `NAME/lockd:pause`, with
+ * the pause's length as the `minHold`. The client releases the permit at once, which leaves a reservation. The limiter
+ * is paused while the semaphore has a reservation.
  */
 export class Pauses {
   readonly #parts: ClientParts;
@@ -39,14 +40,15 @@ export class Pauses {
     return restMs;
   }
 
-  /** Whether this client has sent a pause of the limiter, and is still waiting for the cluster to store it. */
+  /** Whether this client has sent a pause of the limiter, and is still waiting for the cluster to store the pause. */
   isWriting(name: string): boolean {
     return this.#cache.get(name)?.untilMs === Number.POSITIVE_INFINITY;
   }
 
   async write(name: string, ms: number, limits: LimitsSummary): Promise<void> {
     const { core, acquiring } = this.#parts;
-    // A paused limiter may have no other lock that shows its limits. A reservation keeps its metadata only with `by`.
+    // The metadata shows operators the limits, because a paused limiter may hold no other permit that shows them. `by`
+    // is set because the cluster otherwise drops the metadata of a reservation.
     const metadata = { by: 'limiter.pause', [LIMITER_METADATA.limits]: limitsMark(limits) };
     const options = {
       wait: 0,
@@ -56,8 +58,8 @@ export class Pauses {
       background: true,
     } as const;
     const extra = { permits: LIMITS.maxPermits, confirms: false };
-    // Cache the pause, so that this client's calls stop at once. Otherwise they would read it from the cluster, which may
-    // respond before it has stored the pause.
+    // Cache the pause, so that this client's calls stop at once. A read from the cluster could miss the pause, because
+    // the cluster may not have stored it yet.
     const evict = this.#store(name, Promise.resolve(ms), Number.POSITIVE_INFINITY);
     try {
       const permit = await acquiring.acquire('limiter.pause', LOCK, pauseNameOf(name), options, extra, {
@@ -69,7 +71,7 @@ export class Pauses {
     }
   }
 
-  /** Caches a result of `restMs`. Returns a function that evicts it, unless a later result has replaced it. */
+  /** Caches a result of `restMs`. Returns a function that evicts the result, unless a later result has replaced it. */
   #store(name: string, restMs: Promise<number>, untilMs: number): () => void {
     countAsHandled(restMs);
     this.#cache.set(name, { restMs, untilMs });
@@ -78,6 +80,7 @@ export class Pauses {
 }
 
 function restOfPauseMs({ holderCount, reservations = [] }: NameInfo): number {
-  // A holder is a pause whose permit is not released yet. Its length is not visible, so it counts until the next read.
+  // A holder is a pause whose permit is not released yet, so `inspect` does not show the pause's length. Assume
+  // `CACHE_MS`, which keeps the limiter paused until the cached read expires and a new read can show the length.
   return Math.max(holderCount > 0 ? CACHE_MS : 0, ...reservations.map(({ restMs }) => Math.max(1, restMs)));
 }

@@ -2,12 +2,12 @@ import type { PermitSet } from './permit-set.ts';
 import type { RateLimit } from './rate-limit.ts';
 
 /**
- * Permit sets of one rate on one client, and the sum of the costs that they cover. The pool frees the permits that
- * those costs do not need. That is how a refund goes back to the rate, and how small costs come to share one permit.
+ * Permit sets of one rate on one client, and the sum of the costs that they cover. The pool cancels the permits that
+ * the costs do not need. This gives refunds back to the rate, and lets several small costs share one permit.
  *
- * Invariant: each cost is covered by permits of its own set or of a newer one, which stays taken for longer. It holds
- * because a set covers its own costs when it is added, and the pool frees only permits of its oldest set, and only
- * while the remaining permits cover all costs.
+ * Invariant: each cost is covered by its own set, or by a newer set, which stays taken for longer. A set covers its own
+ * costs when it is added. After that, the pool cancels only permits of its oldest set, and only while the remaining
+ * permits cover all costs.
  */
 export class PermitPool {
   readonly rate: RateLimit;
@@ -24,12 +24,17 @@ export class PermitPool {
     return this.#sets.length === 0;
   }
 
-  /** When the `minHold` of the oldest set ends at the earliest, on the monotonic clock. The pool must not be empty. */
+  /**
+   * The earliest time at which the oldest set's `minHold` can end, on the monotonic clock. The pool must not be empty.
+   */
   get oldestEndsMs(): number {
     return grantedAfterMs(this.#sets[0] as PermitSet) + this.rate.minHoldMs;
   }
 
-  /** Adds a granted permit set, and the cost of the calls that start on it. The set must cover that cost by itself. */
+  /**
+   * Adds a granted permit set, and the total `cost` of the calls that start on the set. The set alone must cover
+   * `cost`.
+   */
   add(set: PermitSet, cost: number): void {
     this.#sets.splice(this.#sets.findLastIndex((other) => grantedAfterMs(other) <= grantedAfterMs(set)) + 1, 0, set);
     this.#permits += set.permits;
@@ -37,7 +42,7 @@ export class PermitPool {
     this.subtract(0);
   }
 
-  /** Subtracts a cost that no longer counts, and frees the oldest permits that the remaining costs do not need. */
+  /** Subtracts a cost that no longer counts, and cancels the oldest permits that the remaining costs do not need. */
   subtract(cost: number): void {
     this.#cost -= cost;
     for (let oldest = this.#sets[0]; oldest !== undefined; oldest = this.#sets[0]) {
@@ -49,24 +54,25 @@ export class PermitPool {
   }
 
   /**
-   * Releases the permit sets, which then stay taken until their `minHold` ends, and forgets the costs that they cover.
+   * Releases the permit sets, and forgets the costs that they cover. The permits stay taken until their `minHold` ends.
    * The caller must not subtract any of the pool's present costs afterwards.
    *
-   * If the permits are worth more than the costs, the oldest set is not released, because a released set can no longer
-   * be trimmed. It stays in the pool, with the cost that the other sets do not cover. When a later set has spare
-   * permits, they cover that cost, and the oldest set is trimmed.
+   * If the permits are worth more than the costs, the pool keeps its oldest set, because released chunks can no longer
+   * be cancelled. The pool also keeps the cost that the released sets do not cover. Spare permits of a later set can
+   * then cover the kept cost, so that the kept set's chunks can be cancelled.
    */
   releaseUsed(): void {
     this.#releaseFrom(this.rate.worthOf(this.#permits) <= this.#cost ? 0 : 1);
   }
 
-  /** Releases all permit sets, including the one that `releaseUsed` would keep, and forgets all costs. */
+  /** Releases all permit sets, including the set that `releaseUsed` would keep, and forgets all costs. */
   releaseAll(): void {
     this.#releaseFrom(0);
   }
 
   /**
-   * Moves the set that `releaseUsed` has kept, if any, and its cost to another pool. This pool must not be used again.
+   * If `releaseUsed` has kept a set, moves the set and the remaining cost to the `other` pool. This pool must not be
+   * used again.
    */
   moveTo(other: PermitPool): void {
     for (const set of this.#sets.splice(0)) other.add(set, this.#cost);

@@ -18,7 +18,7 @@ interface Chunk {
 export class PermitSet {
   readonly rate: RateLimit;
   readonly #core: ClientCore;
-  /** The chunks that have not been trimmed, largest first. */
+  /** The chunks that `trim` has not cancelled, largest first. */
   #chunks: readonly Chunk[];
   #acquires: readonly ChunkAcquire[] = [];
   #acquireCount = 0;
@@ -47,13 +47,14 @@ export class PermitSet {
   }
 
   /**
-   * Acquires all chunks. A chunk that is granted already is re-entered, which restarts its `minHold`, and so makes it
-   * fresh again. Resolves when all chunks are granted, or after `cancel`.
+   * Acquires all chunks. A chunk that is already granted is re-entered. The re-entry restarts the chunk's `minHold`,
+   * and makes its permits fresh again. Resolves when all chunks are granted, or after `cancel`.
    */
   async acquire(isTry: boolean, onQueued: () => void, labels?: Readonly<Record<string, string>>): Promise<void> {
     if (this.#core.isClosing) throw closedError('not-applied');
     const { rate } = this;
-    // A re-entry restarts the `minHold` only if it asks for a longer one, so each acquire adds a millisecond.
+    // A re-entry restarts the `minHold` only if it requests a longer `minHold` than before, so each acquire adds a
+    // millisecond.
     const minHoldMs = rate.minHoldMs + this.#acquireCount++;
     const metadata = { [LIMITER_METADATA.start]: rateMark(rate), ...labels };
     this.#acquires = this.#chunks.map((chunk) => {
@@ -73,8 +74,8 @@ export class PermitSet {
   }
 
   /**
-   * Frees chunks at once, largest first. A chunk is freed if `canFree` accepts the total number of permits that would
-   * then be freed. Returns that total.
+   * Cancels chunks, largest first, and returns the number of permits freed. A chunk is cancelled only if `canFree`
+   * returns true for the chunk's permits plus the permits freed so far.
    */
   trim(canFree: (permits: number) => boolean): number {
     let freed = 0;
@@ -87,7 +88,7 @@ export class PermitSet {
     return freed;
   }
 
-  /** Removes the permits from the session. They stay taken, as reservations, until their `minHold` ends. */
+  /** Releases the permits. They stay taken, as reservations, until their `minHold` ends. */
   release(): void {
     this.#endGrants(true);
   }

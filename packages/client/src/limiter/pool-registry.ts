@@ -3,12 +3,15 @@ import { PermitPool } from './permit-pool.ts';
 import type { PermitSet } from './permit-set.ts';
 
 /**
- * A pool releases its permits only when no call uses it, which never happens while calls keep overlapping. So if a rate
- * is timed by the leader, and its pool has been in use for this long, new calls get a new pool. The old pool then
- * releases its permits when its last call ends.
+ * How long a pool may be in continuous use before new calls get a new pool, if the rate is timed by the leader. A pool
+ * releases its permits only when no call uses it. Without this limit, overlapping calls could prevent the release for
+ * ever.
  */
 const MAX_POOL_USE_MS = 60_000;
-/** The most idle pools that a client keeps. Their permits count toward the limit of locks that a session can hold. */
+/**
+ * The maximum number of idle pools in a client. An idle pool has no calls, but still holds permits. The number is
+ * bounded because a session can hold only a limited number of locks.
+ */
 const MAX_IDLE_POOLS = 1000;
 
 /** A pool with a reference count. */
@@ -21,14 +24,15 @@ export interface PoolRef {
 }
 
 /**
- * The permit pools of all rates of one client. When no call uses a pool any more, the registry releases its permits. If
- * the pool keeps a set with spare permits, it becomes idle, and waits for the next call of its rate.
+ * The permit pools of all rates of one client. When no call uses a pool any more, the registry releases the pool's
+ * permits. The pool may keep one set if its permits are worth more than its costs (see `releaseUsed`). The pool is then
+ * idle until the next call uses its rate.
  */
 export class PoolRegistry {
   readonly #timers: TimerQueue;
-  /** The pool that takes the new permit sets of each rate, by the rate's `id`. */
+  /** For each rate, by its `id`, the pool to which new permit sets are added. */
   readonly #current = new Map<string, PoolRef>();
-  /** The idle pools, least recently used first. Each has the function that cancels the timer for its removal. */
+  /** The idle pools, least recently used first. Each value is a function that cancels the pool's removal timer. */
   readonly #idle = new Map<PoolRef, () => void>();
 
   constructor(timers: TimerQueue) {
@@ -56,7 +60,9 @@ export class PoolRegistry {
     return ref;
   }
 
-  /** Notes that a call will not subtract from the pool any more. After the last call, the pool releases its permits. */
+  /**
+   * Notes that a call will not subtract from the pool any more. When no call is left, the pool releases its permits.
+   */
   unref(ref: PoolRef): void {
     if (--ref.refCount > 0) return;
     const { pool } = ref;
@@ -64,7 +70,7 @@ export class PoolRegistry {
     this.#endIdle(ref);
     pool.releaseUsed();
     if (current !== undefined && current !== ref) {
-      // A newer pool has replaced this one, and takes over the set that this one has kept.
+      // A newer pool has replaced this pool. If `releaseUsed` has kept a set, the newer pool takes the set over.
       current.refCount += 1;
       pool.moveTo(current.pool);
       this.unref(current);
@@ -76,11 +82,12 @@ export class PoolRegistry {
   }
 
   /**
-   * Keeps an unused pool until the `minHold` of its set ends. The set must be released then. Otherwise its permits
-   * would stay taken until their lease expires, which the leader delays by a sixth of the lease's length.
+   * Keeps an idle pool until the `minHold` of its set ends, and then releases the set. Without the release, the permits
+   * would stay taken until their lease expires. The leader delays that expiry by a sixth of the lease.
    */
   #beginIdle(ref: PoolRef): void {
-    // The callback of a timer that has just fired still runs after `cancel`, so it checks that it is still wanted.
+    // If the timer has just fired, `cancel` no longer stops the callback. So the callback checks that it still belongs
+    // to the pool's current removal timer.
     const onTimer = (): void => void (this.#idle.get(ref) === cancel && this.#remove(ref));
     const restMs = ref.pool.oldestEndsMs - this.#timers.now().monotonicMs;
     const cancel = this.#timers.lastingAlarmIn(Math.max(0, restMs), onTimer, false);

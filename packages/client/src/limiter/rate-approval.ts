@@ -5,18 +5,20 @@ import type { CountedCost } from './counted-cost.ts';
 import { countExcess } from './excess.ts';
 import { FRESH_MS, type RateLimit } from './rate-limit.ts';
 
-/** What an approved call takes of one rate. */
+/** An approved call's cost for one rate. */
 interface ApprovedCost {
   readonly rate: RateLimit;
-  /** The amount that the rate counts for the call: first its estimate, and later the cost that it has reported. */
+  /** The amount that the rate counts for the call: first the estimate, and later the real cost. */
   amount: number;
-  /** The call's cost in the rate's pool. Undefined if its batch took no permits of the rate, and after `end`. */
+  /**
+   * The call's cost in the rate's pool. Undefined after `end`, or if the call's batch needed no permits of the rate.
+   */
   counted: CountedCost | undefined;
 }
 
 /**
- * The permission of all rates to start one call: permits cover its estimates, and the limiter was not paused. The owner
- * calls either `discard`, or `begin` and then `end`.
+ * The permission to start one call: permits cover the call's estimate for every rate, and the limiter was not paused.
+ * Call `begin` and then `end` if the call starts, and `discard` if it does not.
  */
 export class RateApproval {
   readonly #context: LimiterContext;
@@ -53,12 +55,13 @@ export class RateApproval {
   }
 
   /**
-   * Compares the function's real cost for each rate with the amount that is counted. It runs when the function has
-   * ended, and again at each later `setCost`. A lower cost is refunded, but only the first time. A higher cost, up to
-   * the whole rate, is counted as an excess each time.
+   * Reports the call's real cost for each rate. `end` is called when the function ends, and again for each later
+   * `setCost`. Only the first call of `end` refunds a cost below the estimate. Every call of `end` counts a cost above
+   * the counted amount as an excess. A real cost is capped at the rate's `count`.
    *
-   * If there is an excess, the returned promise resolves once the cluster has received it, or that request has failed or
-   * timed out. `run` awaits that promise, so that a process which exits right after `run` does not lose the excess.
+   * If there is an excess, returns a promise that resolves once the excess's acquire is granted or queued, or has
+   * failed or timed out. `run` awaits the promise, so that the excess is counted even if the process exits right after
+   * `run`.
    */
   end(realCosts: readonly number[]): Promise<unknown> | undefined {
     const nowMs = this.#now.monotonicMs;

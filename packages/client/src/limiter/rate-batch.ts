@@ -12,19 +12,19 @@ import type { RateRequest } from './rate-request.ts';
 import { paused, usedUp, type WaitReason } from './wait-reason.ts';
 
 /**
- * The shortest and the longest interval at which a batch polls a pause. It cannot just sleep until the pause ends,
- * because the cluster reports that time only roughly, and `unreserve` can end a pause early.
+ * The shortest and the longest interval at which a batch polls a pause. The batch cannot just sleep until the pause
+ * ends, because the cluster reports the end only roughly. Also, `unreserve` can end a pause early.
  */
 const MIN_POLL_MS = 250;
 const MAX_POLL_MS = 5000;
 const RETRY_MS = 250;
 /**
- * A batch of several requests that has been queued for this long keeps only its first request. The free permits may be
- * enough for that one, although they are too few for the whole batch.
+ * After being queued for this long, a batch is split: it keeps only its first request. The free permits may be enough
+ * for one request, although they are too few for the whole batch.
  */
 const SPLIT_AFTER_MS = 1500;
 
-/** The `RateBatcher`, as its batches use it. */
+/** The part of `RateBatcher` that a batch uses. */
 export interface BatchOwner {
   readonly context: LimiterContext;
   /** The limiter's name, without the client's prefix. */
@@ -35,14 +35,14 @@ export interface BatchOwner {
    * Called when a batch has waited for `SPLIT_AFTER_MS`. The owner must move the `removed` requests to later batches.
    */
   onSplit(removed: readonly RateRequest[]): void;
-  /** Called when a batch approves `count` requests, and none of its acquires was queued. */
+  /** Called when a batch approves `count` requests, if the cluster has queued none of the batch's acquires. */
   onApprovedWithoutWait(count: number): void;
   onEnd(batch: RateBatch): void;
 }
 
 /**
- * Rate requests that are sent together. The batch acquires one permit set of each rate, for the sum of their costs. It
- * approves the requests once all sets are fresh at the same time, and the limiter is not paused.
+ * Rate requests that are sent together. The batch acquires one permit set of each rate, for the sum of the requests'
+ * estimates. The batch approves the requests once all sets are fresh at the same time, and the limiter is not paused.
  */
 export class RateBatch {
   readonly requests: Set<RateRequest>;
@@ -50,12 +50,15 @@ export class RateBatch {
   readonly #core: ClientCore;
   readonly #isTry: boolean;
   readonly #rates: readonly RateLimit[];
-  /** The permit set for each of `#rates`. Undefined where the batch has none yet, or needs none. */
+  /**
+   * The permit set for each of `#rates`. An element is undefined if the batch has no set for the rate yet, or needs no
+   * set.
+   */
   readonly #sets: (PermitSet | undefined)[] = [];
   /** How many of the batch's acquires the cluster has queued so far. */
   #queuedCount = 0;
 
-  /** All `requests` must have the same rates. A request with `isTry` must be the only one. */
+  /** All `requests` must have the same rates. A request with `isTry` must be alone in its batch. */
   constructor(owner: BatchOwner, requests: readonly RateRequest[]) {
     const { isTry, limits } = requests[0] as RateRequest;
     this.#owner = owner;
@@ -87,22 +90,24 @@ export class RateBatch {
   }
 
   /**
-   * Acquires every permit set that is missing or no longer fresh, and reads the pause at the same time. Then it
-   * approves the requests if it can. Otherwise `run` calls it again.
+   * Acquires every permit set that is missing or no longer fresh, while reading whether the limiter is paused. Approves
+   * the requests if all sets are fresh and there is no pause. Otherwise `run` makes another attempt.
    */
   async #attempt(): Promise<void> {
     const { context, name } = this.#owner;
     const { pauses, waitingExcesses } = context;
     const { timers } = this.#core;
-    // An excess must delay all later calls. The cluster queues their acquires behind it, but a batch that costs nothing
-    // of that rate sends no acquire, and so waits here.
+    // An excess must delay all later calls. Usually it does, because the cluster queues later acquires behind the
+    // excess's acquire. But a batch whose cost for the exceeded rate is 0 sends no acquire for that rate, so the batch
+    // waits here instead.
     const exceeded = this.#rates.find((rate, at) => waitingExcesses.has(rate.wireName) && this.#costOf(at) === 0);
     if (exceeded !== undefined) return await this.#awaitExcess(exceeded);
     const [pauseRead, sentMs, queuedCount] = [pauses.restMs(name), timers.now().monotonicMs, this.#queuedCount];
     const acquired = this.#rates.map((rate, at) => this.#acquire(rate, at));
     for (const granted of acquired) countAsHandled(granted);
     for (const granted of acquired) await granted;
-    // If an acquire was queued, the read of the pause and the other sets may be stale. The next attempt renews both.
+    // While an acquire was queued, a pause may have begun, and the sets of other rates may have stopped being fresh. So
+    // return, and let the next attempt check the pause and the sets again.
     if (this.requests.size === 0 || this.#queuedCount > queuedCount) return;
     const isReadFresh = timers.now().monotonicMs - sentMs <= FRESH_MS && !pauses.isWriting(name);
     const pauseRestMs = await (isReadFresh ? pauseRead : pauses.restMs(name));
@@ -117,8 +122,8 @@ export class RateBatch {
     const canSplit = this.requests.size > 1;
     let cancelSplit: (() => void) | undefined;
     const onQueued = (): void => {
-      // All clients order the rates alike. A batch that waits for one rate holds no permits of the rates after it, so
-      // two batches cannot deadlock.
+      // Cancel the sets of the rates that come later in the order. All clients use the same order, so two batches can
+      // then never wait for each other's permits.
       this.#cancelSetsFrom(at + 1);
       this.#queuedCount += 1;
       if (canSplit) cancelSplit ??= this.#core.timers.lastingAlarmIn(SPLIT_AFTER_MS, () => this.#split(set), false);
@@ -188,7 +193,7 @@ export class RateBatch {
     return requests;
   }
 
-  /** Whether the batch has a fresh permit set of this rate, or needs none. */
+  /** Whether the batch has a fresh permit set of this rate, or needs no set. */
   #isCovered(rate: RateLimit, at: number): boolean {
     const now = this.#core.timers.now();
     const set = this.#sets[at];

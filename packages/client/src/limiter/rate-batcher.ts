@@ -13,16 +13,19 @@ export class RateBatcher implements BatchOwner {
   /** The requests that are not in a batch yet, in the order in which they will be sent. */
   #unsent = new Set<RateRequest>();
   readonly #batches = new Set<RateBatch>();
-  /** The batches that have had to wait for a rate or a pause, and why. While there is one, only a try forms a new batch. */
+  /**
+   * The batches that have had to wait for a rate or a pause, each with its wait reason. While this map has an entry, no
+   * new batch is formed, except for a try.
+   */
   readonly #waitReasons = new Map<RateBatch, WaitReason>();
   #isFlushScheduled = false;
   /**
-   * The most requests that may be in batches at once. While a rate is used up, this falls to 1. The order of the
-   * requests is then decided here, where it is fair to the groups, and not in the cluster's queue.
+   * The most requests that may be in batches at once. While a rate is used up, the limit falls to 1. The remaining
+   * requests then wait in the batcher, which is fair to the groups, instead of in the cluster's queue, which is not.
    */
   #maxInFlight = Number.POSITIVE_INFINITY;
   #lastGroup: string | undefined;
-  /** False if all unsent requests are known to have the same group, which saves sorting them. */
+  /** False if all unsent requests are known to have the same group. `#flush` then skips sorting them. */
   #mayHaveSeveralGroups = false;
 
   constructor(context: LimiterContext, name: string) {
@@ -45,7 +48,7 @@ export class RateBatcher implements BatchOwner {
     this.#flushSoon();
   }
 
-  /** Withdraws a request. If it is approved already, its estimates go back to the rates. */
+  /** Withdraws a request. If the request is already approved, its estimates go back to the rates. */
   discard(request: RateRequest): void {
     this.#unsent.delete(request);
     request.batch?.remove(request);
@@ -53,7 +56,10 @@ export class RateBatcher implements BatchOwner {
     request.approval = undefined;
   }
 
-  /** Resolves the requests that have these outdated limits, without an approval, so that their calls request again. */
+  /**
+   * Resolves each request that was made with the outdated `limits`, without approving it. The request's call then makes
+   * a new request with the current limits.
+   */
   restart(limits: Limits): void {
     const waiting = [...this.#unsent, ...[...this.#batches].flatMap((batch) => [...batch.requests])];
     for (const request of waiting.filter((each) => each.limits === limits)) {
@@ -123,8 +129,8 @@ export class RateBatcher implements BatchOwner {
   }
 
   /**
-   * Sorts the unsent requests round-robin: every group's first request, then every group's second, and so on. The group
-   * that was sent last comes after the other groups.
+   * Sorts the unsent requests round-robin: every group's first request, then every group's second, and so on. In each
+   * round, the most recently sent group comes last.
    */
   #interleaveGroups(): void {
     const counts = new Map([[this.#lastGroup, 0.5]]);

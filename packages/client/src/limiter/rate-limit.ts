@@ -3,34 +3,37 @@ import type { Instant } from '../time/clock.ts';
 import { elapsedMs } from '../time/lease-clock.ts';
 
 /**
- * How old a grant of permits may be when a call starts. An older one must be renewed first. Rates with a longer period
- * allow older grants: see `RateLimit.freshMs`. A read of the pause, and an approval, are each used for this long too.
+ * How long permits are fresh if their rate has a short period (see `RateLimit.freshMs`). Also the longest time for
+ * which an approval, or a read of the limiter's pause, may be used.
  */
 export const FRESH_MS = 1000;
 const MAX_FRESH_MS = 5000;
 /**
- * The longest period whose `freshMs` is `FRESH_MS`, and whose margin is a tenth of the period. A longer period can
- * afford a larger `freshMs`, and has `FIXED_MARGIN_MS`.
+ * Up to this period, a rate's `freshMs` is `FRESH_MS`, and its margin is a tenth of the period. Above this period,
+ * `freshMs` is larger, and the margin is `FIXED_MARGIN_MS`.
  */
 const MAX_BRIEF_PERIOD_MS = 30_000;
 const FIXED_MARGIN_MS = 1000;
 /**
  * A named rate with a longer period than this is timed by the leader (see `isTimedByLeader`). The leader frees permits
- * a few seconds later than the client would, and that loss is small only in a long period. For the option `rate`, the
- * threshold is `MAX_BRIEF_PERIOD_MS`.
+ * a few seconds later than the client would. Only in a long period does this delay waste little of the rate. For the
+ * option `rate`, the threshold is `MAX_BRIEF_PERIOD_MS`.
  */
 const MAX_CLIENT_TIMED_PERIOD_MS = 300_000;
-/** These two set `maxRequestedCost`: what the rate allows in 100 ms, but at least 2% of the rate. */
+/**
+ * This constant and the next define `maxRequestedCost`: the cost that the rate allows in 100 ms, but at least 2% of the
+ * rate.
+ */
 const REQUESTED_AHEAD_MS = 100;
 const MIN_REQUESTED_FRACTION = 0.02;
 /**
- * For a named rate that is not timed by the leader, chunk sizes begin at this fraction of the semaphore's permits,
- * instead of at one permit. That saves acquires, but makes refunds coarser.
+ * The size of the smallest chunk, as a fraction of the semaphore's permits, for a named rate that is not timed by the
+ * leader. Compared with chunks of one permit, this saves acquires, but makes refunds coarser.
  */
 const MIN_CHUNK_FRACTION = 0.001;
 
 interface RateLimitSpec extends Rate {
-  /** The rate's name in the option `rates`. Undefined for the option `rate`, of which each call takes 1. */
+  /** The rate's name in the option `rates`. Undefined for the option `rate`, for which every call costs 1. */
   readonly key: string | undefined;
   /** The name of the rate's semaphore, with the client's prefix. */
   readonly wireName: string;
@@ -39,7 +42,7 @@ interface RateLimitSpec extends Rate {
 
 /**
  * One rate of a limiter: the calls that start in any `perMs` may cost `count` together. This class has only the rate's
- * arithmetic. Its state is the semaphore `wireName` in the cluster.
+ * arithmetic. The rate's state is in the semaphore `wireName` in the cluster.
  */
 export class RateLimit implements RateLimitSpec {
   readonly key: string | undefined;
@@ -47,23 +50,26 @@ export class RateLimit implements RateLimitSpec {
   readonly count: number;
   readonly perMs: number;
   readonly defaultCost: number | undefined;
-  /** Two rates have the same ID if they have the same semaphore, count and period, so that they can share permits. */
+  /**
+   * Two rates have the same ID if they have the same semaphore, count and period. Rates with the same ID share a pool.
+   */
   readonly id: string;
   /** The limit of the semaphore: `count`, but at most 10,000. Each permit is worth a cost of `count / permits`. */
   readonly permits: number;
   /** For how long after their grant permits are fresh, which means that a call may start on them. */
   readonly freshMs: number;
-  /** The time that a request may need to reach the provider. A cost counts for that much longer than the period. */
+  /** The time that a request may need to reach the provider. A cost counts for the period plus this margin. */
   readonly marginMs: number;
   /**
-   * True for a long period: the client releases the permits once no refund can follow, and the leader frees them at the
-   * end of their `minHold`. Otherwise the client holds the permits, and frees them itself when their costs have expired.
+   * True if the period is long. The client then releases the permits once no refund can follow, and the leader frees
+   * them at the end of their `minHold`. Otherwise the client holds the permits, and frees them itself when their costs
+   * have expired.
    */
   readonly isTimedByLeader: boolean;
   /**
-   * The total cost for which one client requests permits at once. Further calls wait in its backlog. If the client's
-   * machine vanishes, these requests can still be granted until its session expires, which wastes that much of the
-   * rate.
+   * The total estimate at which a backlog stops admitting calls. If a client's machine fails, the cluster can still
+   * grant the client's queued acquires until its session expires. This bound limits how much of the rate such grants
+   * waste.
    */
   readonly maxRequestedCost: number;
 
@@ -84,22 +90,24 @@ export class RateLimit implements RateLimitSpec {
 
   /**
    * For how long after their grant the lock table keeps permits taken. A call starts at most `freshMs` after the grant,
-   * so the permits outlast its start by the period and the margin.
+   * so the permits outlast the call's start by the period and the margin.
    */
   get minHoldMs(): number {
     return Math.ceil(this.freshMs + this.perMs + this.marginMs);
   }
 
   /**
-   * The most that the calls of one batch may cost together. It is at most half of `maxRequestedCost`, so that a second
-   * batch can be sent while the first waits for its commit. A call that costs more gets a batch of its own.
+   * The most that the calls of one batch may cost together. The value is at most half of `maxRequestedCost`, so that a
+   * second batch can be sent while the first batch waits for its commit. A call that alone exceeds the value gets a
+   * batch of its own.
    */
   get maxBatchCost(): number {
     return Math.min(this.maxRequestedCost / 2, this.count / 20);
   }
 
   /**
-   * Whether a call may start `now` on permits that were granted after `grantedAfter`. False if they are not granted.
+   * Whether a call may start `now` on permits that were granted after `grantedAfter`. False if `grantedAfter` is
+   * undefined, which means that the permits are not granted.
    */
   isFresh(grantedAfter: Instant | undefined, now: Instant): boolean {
     return grantedAfter !== undefined && elapsedMs(grantedAfter, now) <= this.freshMs;
@@ -118,8 +126,9 @@ export class RateLimit implements RateLimitSpec {
   /**
    * Splits the permits for `cost` into chunks, and returns their sizes, largest first. Each chunk is one acquire, and
    * the lock table can only cancel an acquire as a whole. So the chunks of a named rate halve in size, as in 8, 4, 2,
-   * 1, 1. Cancelling some of them can then refund any amount, to within the size of the smallest chunk. A later refund
-   * may be coarser, because those chunks are gone. The option `rate` has no refunds, so it needs no small chunks.
+   * 1, 1. Cancelling some of the chunks can then refund any amount, to within the size of the smallest chunk. A second
+   * refund may be coarser, because the first refund may have cancelled the small chunks. The option `rate` has no
+   * refunds, so it needs no small chunks.
    */
   chunkSizesFor(cost: number): number[] {
     const permits = this.permitsFor(cost);

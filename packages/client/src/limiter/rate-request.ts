@@ -3,8 +3,8 @@ import type { Limits } from './limiter-options.ts';
 import type { RateApproval } from './rate-approval.ts';
 
 /**
- * One call's request for the approval of all its rates. When its promise resolves, `approval` is set, unless
- * `setLimits` has replaced the limits meanwhile. The call must then make a new request.
+ * One call's request for the approval of all its rates. When the request's promise resolves, `approval` is normally
+ * set. If `setLimits` has replaced the limits meanwhile, `approval` is undefined, and the call must make a new request.
  */
 export class RateRequest extends Deferred<void> {
   readonly limits: Limits;
@@ -14,7 +14,8 @@ export class RateRequest extends Deferred<void> {
   /** Whether the call has `wait: 0`, so that the request fails instead of waiting. */
   readonly isTry: boolean;
   /**
-   * Called when the request turns out to wait for a used-up rate or a pause, and not just for the cluster's response.
+   * Called when a used-up rate or a pause is found to delay the request. Not called if the request only waits for the
+   * cluster's response.
    */
   readonly onWaiting: () => void;
   /** The `RateBatch` that is acquiring permits for this request, if any. */

@@ -7,7 +7,7 @@ import { hasConcurrency, type LimiterCost, type Limits } from './limiter-options
 import type { RateLimit } from './rate-limit.ts';
 import { paused, SLOW_CLUSTER, usedUp, WaitReason } from './wait-reason.ts';
 
-/** A call gives the cluster this long to respond to a request, even if its `wait` is shorter. */
+/** A call gives the cluster this long to respond to a request, even if the call's `wait` is shorter. */
 export const RESPONSE_TIMEOUT_MS = 1000;
 /** The `retryAfterMs` for a rate whose permits have just been freed, or are about to be. */
 const RETRY_SOON_MS = 1000;
@@ -20,14 +20,14 @@ interface RefusedCall {
 }
 
 /**
- * Returns the error for a call that has not started within its `wait`. `last` is the latest known reason for that. The
- * error has a `cause` if the cluster did not respond, and none if a limit or a pause has stopped the call.
+ * Returns the error for a call that has not started within its `wait`. `last` is the call's latest known wait reason.
+ * The error has a `cause` only if the cluster did not respond.
  */
 export async function refusalOf(context: LimiterContext, call: RefusedCall, last: WaitReason): Promise<LockdError> {
   const { name, waitMs } = call;
   const needsRead = waitMs > 0 || last.rateToRead?.isTimedByLeader === true;
   const latest = needsRead ? await readReason(context, call, last) : last;
-  // A call with `wait: 0` has learned `last` only a moment ago, so that reason still holds if the read has failed.
+  // For a try, `last` is only a moment old. So if `readReason` has failed or timed out, report `last` instead.
   const found = waitMs === 0 && (latest === SLOW_CLUSTER || !(latest instanceof WaitReason)) ? last : latest;
   const cause = found === SLOW_CLUSTER ? context.parts.core.noResponse(RESPONSE_TIMEOUT_MS, 'not-applied') : found;
   const when = waitMs === 0 ? 'now' : `within ${waitMs} ms`;
@@ -43,8 +43,8 @@ export async function refusalOf(context: LimiterContext, call: RefusedCall, last
 }
 
 /**
- * Reads the limiter's pause and rates from the cluster, because an outage or a pause may have begun since the call
- * learned `last`. Resolves with the present `WaitReason`, or with the error of a failed read.
+ * Reads the limiter's pause and rates from the cluster, because an outage or a pause may have begun since the wait
+ * reason `last` was recorded. Resolves with the present `WaitReason`, or with the error of a failed read.
  */
 function readReason(context: LimiterContext, { name, limits, cost }: RefusedCall, last: WaitReason): Promise<Error> {
   const { timers } = context.parts.core;
@@ -56,8 +56,8 @@ function readReason(context: LimiterContext, { name, limits, cost }: RefusedCall
     ]);
     if (pauseRestMs > 0) return paused(pauseRestMs);
     const costs = rates.map((rate) => estimateOf(cost, rate) ?? 0);
-    // The calls that wait for a rate hold concurrency permits. So with a `concurrency`, a rate can be the real reason
-    // even for a call that takes none of it.
+    // Calls hold concurrency permits while they wait for a rate. So if the limiter has a `concurrency`, a used-up rate
+    // can also delay a call whose cost for that rate is 0.
     const delaysCall = (n: number): boolean =>
       (states[n] as NameInfo).waiterCount > 0 && (costs[n] !== 0 || hasConcurrency(limits()));
     const at = rates.findIndex(({ wireName }, n) =>
@@ -83,20 +83,21 @@ function readRate({ parts: { core }, rateReads }: LimiterContext, { wireName }: 
 }
 
 /**
- * Returns the time until the oldest permits of a rate are freed, or undefined if its semaphore's `state` does not show
- * it.
+ * Returns the time until the oldest permits of a rate are freed, or undefined if the `state` of the rate's semaphore
+ * does not show the time.
  */
 function msUntilFreed(rate: RateLimit, state: NameInfo, cost: number, wallMs: number): number | undefined {
   const { holders, waiterCount, reservations: [oldest] = [], semaphore, limit } = state;
-  // Unless the leader times the rate, the clients' own timers free the held permits, so the cluster cannot know when.
+  // Unless the rate is timed by the leader, each client frees its held permits with its own timers. So the time is
+  // known only if the semaphore has no holders, and all taken permits are reservations.
   if (!rate.isTimedByLeader) return holders.length === 0 ? oldest?.restMs : undefined;
   const freePermits = Math.min(rate.permits, limit ?? rate.permits) - (semaphore?.taken ?? 0);
   if (waiterCount === 0 && rate.permitsFor(cost) <= freePermits) return RETRY_SOON_MS;
   const since = holders[0]?.since;
   if (since === undefined) return oldest?.restMs;
-  // The time until the oldest holder's `minHold` ends, when its client releases the permits. If that time is negative,
-  // the client has probably crashed, and the permits last until their lease expires. The result is then how late the
-  // release is, so that the callers' retries back off.
+  // The oldest holder releases its permits when their `minHold` ends, so compute the time until then. A negative time
+  // means that the holder has probably crashed, and its permits stay taken until their lease expires. `Math.abs` then
+  // gives the time by which the release is overdue. That time keeps growing, so retries back off.
   const heldRestMs = Math.max(RETRY_SOON_MS, Math.abs(Math.min(since - wallMs, 0) + rate.minHoldMs));
   return Math.min(heldRestMs, oldest?.restMs ?? heldRestMs);
 }
