@@ -15,8 +15,8 @@ export class CountedCost {
   readonly #context: LimiterContext;
   readonly #rate: RateLimit;
   /**
-   * The `grantedAfter` of the call's permit set. The pool may later cover the cost with a newer set, but never with an
-   * older set.
+   * A time just before the call's permits were granted, from which their freshness counts. It stays a safe bound,
+   * because the pool moves a cost only to newer permits.
    */
   readonly #grantedAfter: Instant;
   /**

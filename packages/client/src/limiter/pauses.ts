@@ -47,8 +47,8 @@ export class Pauses {
 
   async write(name: string, ms: number, limits: LimitsSummary): Promise<void> {
     const { core, acquiring } = this.#parts;
-    // The metadata shows operators the limits, because a paused limiter may hold no other permit that shows them. `by`
-    // is set because the cluster otherwise drops the metadata of a reservation.
+    // The limits are for operators: during a pause, this may be the limiter's only permit. The cluster keeps the metadata
+    // of a reservation only if it has the field `by`.
     const metadata = { by: 'limiter.pause', [LIMITER_METADATA.limits]: limitsMark(limits) };
     const options = {
       wait: 0,

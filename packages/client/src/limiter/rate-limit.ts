@@ -41,8 +41,8 @@ interface RateLimitSpec extends Rate {
 }
 
 /**
- * One rate of a limiter: the calls that start in any `perMs` may cost `count` together. This class has only the rate's
- * arithmetic. The rate's state is in the semaphore `wireName` in the cluster.
+ * One rate of a limiter: the calls that start in any window of `perMs` may cost at most `count` in total. This class
+ * has only the rate's arithmetic. The rate's state is in the semaphore `wireName` in the cluster.
  */
 export class RateLimit implements RateLimitSpec {
   readonly key: string | undefined;
