@@ -222,7 +222,7 @@ export interface LockHistory {
   readonly holds: readonly PastHold[];
   /** For a search for lost locks: how many holds with `isKeyExpiry` it has omitted, at least. */
   readonly keyExpiryCount?: number;
-  /** For a search with `unownedAfter`: the number of such items on all pages. A node of an earlier release omits it. */
+  /** For a search with `unownedAfter`: the number of such items, regardless of `unownedLimit`. A node of an earlier release omits it. */
   readonly unownedCount?: number;
   /** Whether earlier holders were omitted because of the request's limit. */
   readonly isMore: boolean;

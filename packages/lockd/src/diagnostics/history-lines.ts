@@ -77,6 +77,8 @@ export interface HistoryQuery extends Period {
     readonly isLostOnly: boolean;
     /** As in `search-history`. `name` is then `SPREAD/`. */
     readonly unownedAfter?: string;
+    readonly unownedLimit?: number | undefined;
+    readonly isByEnd?: boolean;
   };
 }
 
@@ -90,6 +92,8 @@ export interface Records {
   /** The key expiries that a search for losses has passed over. */
   readonly keyExpiryCount?: number;
   readonly unownedCount?: number;
+  /** As `UnownedItems.minRank`. */
+  readonly minRank?: number | undefined;
 }
 
 const NAME_START = '{"name":';
@@ -99,6 +103,7 @@ const HOLD_HEAD = /^"since":(\d+),("isApproximate":true,)?"until":(\d+),"cause":
 const HOLD_HEAD_BYTES = 128;
 /** The mark of an item. It cannot occur inside a text, where quotes are escaped. */
 const ITEM_MARK = new RegExp(`[{,]${RegExp.escape(JSON.stringify(ROLE_METADATA.item))}:"(\\d+)"`);
+const TOKEN = /[{,]"token":(\d+)/;
 const NEWLINE = 10;
 /** A search may pass over thousands of holds of a spread. */
 const OFFERS_PER_SLICE = 250;
@@ -136,8 +141,9 @@ export async function search(
   open: Span | undefined,
   isHeld: (name: string) => boolean,
 ): Promise<Records> {
-  const [after, limit] = [query.search?.unownedAfter, query.limit + 1];
-  const unowned = after === undefined ? undefined : new UnownedItems({ prefix: query.name, after, limit, isHeld });
+  const [after, limit, most] = [query.search?.unownedAfter, query.limit + 1, query.search?.unownedLimit];
+  const unowned =
+    after === undefined ? undefined : new UnownedItems({ prefix: query.name, after, limit, most, isHeld });
   const found = unowned ?? new LossQuota(limit);
   // Sorted with the latest span first.
   let spans: Span[] = open === undefined ? [] : [open];
@@ -167,7 +173,7 @@ export async function search(
     .map(({ since, until }) => ({ since: Math.max(since, removedUntil + 1), until }));
   return {
     holds: found.holds,
-    ...(unowned && { unownedCount: unowned.count }),
+    ...(unowned && { unownedCount: unowned.count, minRank: unowned.minRank }),
     covered: union(complete).slice(-MAX_PERIODS),
     ...(keyExpiryCount > 0 && { keyExpiryCount }),
   };
@@ -193,7 +199,7 @@ function* offerHolds(
   found: LossQuota | UnownedItems,
   onOmittedExpiry: () => void,
 ): Generator<void, void, void> {
-  const { prefixes, isLostOnly = false, unownedAfter } = query.search ?? {};
+  const { prefixes, isLostOnly = false, unownedAfter, isByEnd } = query.search ?? {};
   const readsMarks = prefixes !== undefined && (isLostOnly || unownedAfter !== undefined);
   if (prefixes?.length === 0) return;
   const start =
@@ -224,7 +230,8 @@ function* offerHolds(
       const { hold } = parse(line);
       return hold === undefined || prefixes === undefined ? hold : { name, ...hold };
     };
-    found.offer(readsMarks ? itemOfMark(name, ITEM_MARK.exec(line)?.[1])?.spread : undefined, read, name);
+    const rank = unownedAfter === undefined ? 0 : Number(isByEnd === true ? until : TOKEN.exec(line)?.[1]);
+    found.offer(readsMarks ? itemOfMark(name, ITEM_MARK.exec(line)?.[1])?.spread : undefined, read, name, rank);
     if (++offered % OFFERS_PER_SLICE === 0) yield;
   }
 }

@@ -10,7 +10,7 @@ import { isPaused, type LimiterWaits, shareOf, type WaitingInstance, waitsOf } f
 import { ownerText } from './owner-text.ts';
 
 export const BACKLOG_NOTE =
-  'An instance reports its waiting calls only with a request, so later ones are not counted. Its application can log the present number, limiter.backlog.';
+  'An instance reports its waiting calls only with a request, so calls may have come or gone since. Its application can log the present number, limiter.backlog.';
 const PERIOD_UNITS = [
   ['h', 3_600_000],
   ['min', 60_000],
@@ -48,7 +48,8 @@ export function explainLimiter(inspected: string, limiter: LimiterState, nowMs: 
 }
 
 function explainWaits(limiter: LimiterState, waits: LimiterWaits, nowMs: number): string[] {
-  const { instances, awaitedRates, exceededRates, unclearCount } = waits;
+  const { awaitedRates, exceededRates, unclearCount } = waits;
+  const instances = waits.instances.filter(({ seenCount }) => seenCount > 0);
   const [first] = instances;
   const excesses = exceededRates.map(
     (rate) => `A cost above its estimate waits for the ${rateName(rate)}, and delays later calls.`,
@@ -61,8 +62,11 @@ function explainWaits(limiter: LimiterState, waits: LimiterWaits, nowMs: number)
     if (limiter.calls === undefined) return ['Your credential may not see its calls.'];
     return excesses.length > 0 ? excesses : ['No call is waiting.'];
   }
+  const usedUp = limiter.rates.filter((rate) => shareOf(rate) >= 1).map((rate) => `the ${rateName(rate)}`);
+  const also =
+    usedUp.length === 0 ? '' : `, and ${AND.format(usedUp)} ${usedUp.length === 1 ? 'is' : 'are'} used up too`;
   // The calls that wait for a rate hold the permits of the concurrency.
-  const limit = awaitedRates.length > 0 ? AND.format(awaitedRates.map(rateName)) : 'concurrency';
+  const limit = awaitedRates.length > 0 ? AND.format(awaitedRates.map(rateName)) : `concurrency${also}`;
   const oldest =
     first.since === undefined ? '' : ` The oldest has waited for at least ${elapsedText(first.since, nowMs)}.`;
   return [
@@ -71,14 +75,16 @@ function explainWaits(limiter: LimiterState, waits: LimiterWaits, nowMs: number)
   ];
 }
 
-/** Describes the number of an instance's waiting calls, like `297` or `1 or more`. */
-export function backlogText({ backlog, seenCount }: WaitingInstance): string {
-  return backlog?.toLocaleString('en-US') ?? `${seenCount} or more`;
+/** Describes an instance's waiting calls, like `had 297 waiting 56 s ago` or `has 1 or more waiting`. */
+export function backlogText({ backlog, reportedAt, seenCount }: WaitingInstance, nowMs: number): string {
+  if (backlog === undefined) return `has ${seenCount} or more waiting`;
+  const when = reportedAt === undefined ? 'at its latest request' : `${elapsedText(reportedAt, nowMs)} ago`;
+  return `had ${backlog.toLocaleString('en-US')} waiting ${when}`;
 }
 
 export function waitingInstanceText(instance: WaitingInstance, nowMs: number): string {
   const oldest = instance.since === undefined ? '' : `, the oldest for at least ${elapsedText(instance.since, nowMs)}`;
-  return `${ownerText(instance)} has ${backlogText(instance)} waiting${oldest}.`;
+  return `${ownerText(instance)} ${backlogText(instance, nowMs)}${oldest}.`;
 }
 
 function rateName({ name }: NameInfo): string {

@@ -6,10 +6,12 @@ import type { LimiterState } from './limiter-state.ts';
 type Request = Pick<HolderInfo, 'session' | 'handle' | 'identity' | 'metadata' | 'since'>;
 
 export interface WaitingInstance extends Pick<Owner, 'session' | 'identity' | 'metadata'> {
-  /** How many of its calls the cluster sees waiting. More can be in its backlog. */
+  /** How many of its calls the cluster sees waiting. More can be in its backlog. 0 if only `backlog` shows any. */
   readonly seenCount: number;
   /** How many were waiting when it sent its latest request, if that request says so. */
   readonly backlog: number | undefined;
+  /** When the cluster queued or granted that request. */
+  readonly reportedAt: number | undefined;
   /** The oldest of its waiting calls was made no later than this. */
   readonly since: number | undefined;
 }
@@ -40,14 +42,18 @@ export function waitsOf({ calls, pause, rates }: LimiterState): LimiterWaits {
   const callsFor = (rate: NameInfo): Request[] => connectedWaiters(rate).filter((waiter) => !isExcess(waiter));
   const seen = Map.groupBy([...queued, ...inPause], ({ session }) => session);
   const requests = Map.groupBy([...holders, ...queued], ({ session }) => session);
-  const instances = Array.from(
-    Map.groupBy([...queued, ...inPause, ...rates.flatMap(callsFor)], ({ session }) => session),
-    ([session, waiting]) => instanceOf(waiting, requests.get(session) ?? [], seen.get(session)?.length ?? 1),
+  const waiters = Map.groupBy([...queued, ...inPause, ...rates.flatMap(callsFor)], ({ session }) => session);
+  const instances = Array.from(waiters, ([session, waiting]) =>
+    instanceOf(waiting, requests.get(session) ?? [], seen.get(session)?.length ?? 1),
   );
+  // A permit from before a pause can have a backlog behind it. Its call may be running, so it gives no waiting time.
+  const unclear = [...(Number.isFinite(pausedAt) ? requests : [])]
+    .filter(([session]) => !waiters.has(session))
+    .map(([, permits]) => ({ ...instanceOf(permits, permits, 0), since: undefined }))
+    .filter(({ backlog }) => backlog !== undefined);
   return {
-    instances: instances.sort((a, b) => (a.since ?? 0) - (b.since ?? 0)),
-    // While all permits of the concurrency are in use, the next call has not asked for a used-up rate yet.
-    awaitedRates: rates.filter((rate) => callsFor(rate).length > 0 || shareOf(rate) >= 1),
+    instances: [...instances.sort((a, b) => (a.since ?? 0) - (b.since ?? 0)), ...unclear],
+    awaitedRates: rates.filter((rate) => callsFor(rate).length > 0),
     exceededRates: rates.filter((rate) => connectedWaiters(rate).some(isExcess)),
     unclearCount: Number.isFinite(pausedAt) ? holders.length - inPause.length : 0,
   };
@@ -74,5 +80,13 @@ function instanceOf(waiting: readonly Request[], requests: readonly Request[], s
   const times = waiting.flatMap(({ since }) => since ?? []);
   if (backlog !== undefined && latest?.since !== undefined) times.push(latest.since - backlog.waitedMs);
   const since = times.length === 0 ? undefined : Math.min(...times);
-  return { session, ...(identity && { identity }), metadata, seenCount, backlog: backlog?.count, since };
+  return {
+    session,
+    ...(identity && { identity }),
+    metadata,
+    seenCount,
+    backlog: backlog?.count,
+    reportedAt: latest?.since,
+    since,
+  };
 }

@@ -136,7 +136,7 @@ export interface UnownedPage {
   /** The latest hold of each, by name. */
   readonly holds: readonly PastHold[];
   readonly isMore: boolean;
-  /** On all pages. It includes items that were removed from the list. */
+  /** Also counts the items that no page shows, because they were probably removed from the list. */
   readonly count: number;
 }
 
@@ -153,21 +153,20 @@ export async function readUnowned(
   while (isMore && holds.length < limit) {
     const rows = Math.min(limit - holds.length, LIMITS.maxRowsPerReport);
     const fields = [since, null, rows, true, false, canonicalName(holds.at(-1)?.name ?? after)] as const;
+    // Unlike a removed item, a failing one was granted recently, and one of the last member has ended last.
+    const likeliest = [unowned, leftAt !== undefined] as const;
     const page = await reader.request<LockHistory>((id) => [
       'search-history',
       id,
       canonicalName(itemNameOf(name, '')),
       ...fields,
+      ...likeliest,
     ]);
     if (page.unownedCount === undefined) return { holds: [], isMore: false, count: 0 };
     holds.push(...page.holds);
     [count, isMore] = [page.unownedCount, page.isMore];
   }
-  if (isMore || after !== '') return { holds, isMore, count };
-  // Unlike a removed item, a failing one was granted recently, and one of the last member has ended last.
-  const likeliest = holds.toSorted((a, b) => (leftAt === undefined ? b.token - a.token : b.until - a.until));
-  const kept = new Set(likeliest.slice(0, unowned));
-  return { holds: holds.filter((hold) => kept.has(hold)), isMore, count };
+  return { holds, isMore, count };
 }
 
 /** Returns undefined unless the lock is an item of a spread, has been one, or is unused and has the name of one. */

@@ -34,7 +34,10 @@ export function explainSpread(state: SpreadState, nowMs: number): string[] {
     sentences.push(
       `${counted(disconnected, 'item belongs', 'items belong')} to a disconnected instance, which may have crashed. Unless it returns, its items move when its session expires.`,
     );
-  if (unowned > 0) sentences.push(`${ownerless} Such an item is starting, or ${AFTER_ERROR}.`);
+  const cause = members.every(({ isDisconnected }) => isDisconnected === true)
+    ? 'No connected instance can take the items.'
+    : `Such an item is starting, or ${AFTER_ERROR}.`;
+  if (unowned > 0) sentences.push(`${ownerless} ${cause}`);
   if (unowned < 0)
     sentences.push(
       `${counted(-unowned, 'more item runs', 'more items run')} than that list has. Their functions are stopping or ignore their signal, or the instances have different lists.`,

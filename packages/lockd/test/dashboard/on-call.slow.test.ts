@@ -185,7 +185,7 @@ for (const { title, start, tags } of SITES)
       stop.abort();
       await says('Calls of 1 instance wait for the rate. The oldest has waited for at least');
       const row = page.locator('.card', { hasText: 'Waiting instances' }).getByRole('row', { name: 'app=worker' });
-      expect(await row.locator('[data-title="Waiting calls"]').textContent()).toBe('300');
+      expect(await row.locator('[data-title="Waiting calls"]').textContent()).toMatch(/^had 300 waiting \d+ s ago$/);
       expect(await overflow()).toBe(0);
       await screenshot('limiter-backlog');
 

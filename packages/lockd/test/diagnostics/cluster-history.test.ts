@@ -1,4 +1,4 @@
-import { LIMITS } from '@lockd/client/protocol';
+import { LIMITS, ROLE_METADATA } from '@lockd/client/protocol';
 import { nodeId } from '@lockd/raft';
 import { expect, test, vi } from 'vitest';
 import { ClusterHistory } from '../../src/diagnostics/cluster-history.ts';
@@ -86,4 +86,14 @@ test('shared holds overlap each other, but not the exclusive holds around them',
     '200-300',
     '100-200',
   ]);
+});
+
+test('a member that lacks the latest item without an owner does not add an older one', async () => {
+  const search = { isLostOnly: false, unownedAfter: '', unownedLimit: 1 };
+  const query = { ...QUERY, name: 'a/', search };
+  const answer = (name: string, token: number) => ({
+    holds: [hold(token, { name, until: 200, metadata: { [ROLE_METADATA.item]: '1' } })],
+    minRank: token,
+  });
+  expect(await setUp(answer('a/1', 1), answer('a/2', 2)).collect(query)).toMatchObject({ holds: [{ name: 'a/2' }] });
 });

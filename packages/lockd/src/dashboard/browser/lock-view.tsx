@@ -10,7 +10,7 @@ import { type Chain, chainFrom, explainChain, type SpreadRoles } from '../../exp
 import { rowOf, scheduleOf } from '../../explain/schedule-report.ts';
 import { explainSchedule } from '../../explain/schedule-text.ts';
 import { readItem, readSpread } from '../../explain/spread-state.ts';
-import { readUnfinished, timesIn, type UnfinishedState } from '../../explain/unfinished-state.ts';
+import { readUnfinished, type UnfinishedState } from '../../explain/unfinished-state.ts';
 import { clusterNowMs } from './cluster-time.ts';
 import { EndBadge, History, isLoss, useHistory } from './history.tsx';
 import { WaitingInstances } from './limiter-view.tsx';
@@ -111,14 +111,7 @@ export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
   const runs =
     schedule === undefined
       ? []
-      : explainSchedule(
-          name,
-          { ...schedule, lastSuccess },
-          nowMs,
-          clockText,
-          unfinished && timesIn(unfinished),
-          row !== undefined,
-        );
+      : explainSchedule(name, { ...schedule, lastSuccess }, nowMs, clockText, unfinished, row !== undefined);
   const isSchedule = schedule !== undefined;
   const isInner = limiter !== undefined && limiter.part.role !== 'calls';
   const isElection = info !== undefined && roleOf(info)?.type === 'election';

@@ -64,7 +64,9 @@ test('lockd why lists the waiting instances, with the oldest call of any group, 
   const text = await whyOf('api');
   expect(text).toMatch(/Calls of 2 instances wait for the rate\. The oldest has waited for at least [67] min\./);
   expect(text).toMatch(
-    new RegExp(`app=one.* has ${one.limiter('api', limits).backlog} waiting, the oldest for at least [67] min`),
+    new RegExp(
+      `app=one.* had ${one.limiter('api', limits).backlog} waiting \\d+ s ago, the oldest for at least [67] min`,
+    ),
   );
   expect(text).toMatch(/app=two.* has 1 or more waiting, the oldest for at least \d+ s/);
   void cluster.crash(one);
@@ -80,9 +82,43 @@ test('lockd why steadily names the rate that a backlog waits for', async () => {
   for (let reading = 0; reading < 20; reading++) {
     await cluster.advance(137);
     const text = await whyOf('api');
-    expect(text).toContain('Calls of 1 instance wait for the rate');
+    expect(text).toMatch(/Calls of 1 instance wait for the (rate|concurrency, and the rate is used up too)\./);
     expect(text).not.toMatch(/requests? (is|are) waiting|backlog=/);
   }
+});
+
+test('lockd why gives the age of a backlog whose calls have timed out since', async () => {
+  const { cluster, one, whyOf } = await setUp();
+  const limiter = one.limiter('api', { rate: 3, per: '1h' });
+  for (const [count, wait] of [
+    [4, '1d'],
+    [300, '5s'],
+  ] as const)
+    for (let made = 0; made < count; made++) limiter.run({ wait }, () => {}).catch(() => {});
+  await cluster.advance('1m');
+  expect(limiter.backlog).toBe(1);
+  expect(await whyOf('api')).toMatch(/had 301 waiting [56]\d s ago.*\n.*calls may have come or gone since/);
+});
+
+test('lockd why names the concurrency if no call waits for a used-up rate', async () => {
+  const { one, start, whyOf } = await setUp();
+  const limiter = one.limiter('api', { concurrency: 1, rates: { tokens: { rate: 100, per: '1h' } } });
+  await limiter.run({ cost: { tokens: 100 } }, () => {});
+  await start(5, () => limiter.run({ cost: { tokens: 0 } }, forever));
+  expect(await whyOf('api')).toContain('wait for the concurrency, and the rate tokens is used up too.');
+});
+
+test('lockd why shows a backlog that was reported before a pause', async () => {
+  const { cluster, one, start, whyOf } = await setUp();
+  const limiter = one.limiter('api', { rate: 2, per: '5s' });
+  await start(50, () => limiter.run(() => {}));
+  await cluster.advance(1500);
+  await limiter.pause('10m');
+  await cluster.advance('30s');
+  expect(limiter.backlog).toBe(48);
+  const text = await whyOf('api');
+  expect(text).toMatch(/app=one.* had 48 waiting [23]\d s ago\.\n.*limiter\.backlog/);
+  expect(text).toContain('The cluster cannot tell whether such a call is running');
 });
 
 test('a paused limiter shows all its limits, and waiting calls only if there are some', async () => {

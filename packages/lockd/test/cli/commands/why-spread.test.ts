@@ -1,8 +1,9 @@
 import type { HeldLock } from '@lockd/client';
 import type { Stalls } from '@lockd/client/protocol';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { inspect, list } from '../../../src/cli/commands/inspect.ts';
 import { why } from '../../../src/cli/commands/why.ts';
+import { readUnowned } from '../../../src/explain/spread-state.ts';
 import { simulatedCli } from '../../support/simulated-cli.ts';
 import { aborted, open } from '../../with-clients/spread/spread-fixture.ts';
 
@@ -16,6 +17,7 @@ async function setUp(count?: number) {
   return {
     ...scene,
     stalls,
+    query: cli.query,
     linesOf: async (...args: Parameters<typeof run>) => (await run(...args)).trim().split('\n'),
   };
 }
@@ -84,6 +86,38 @@ test('lockd why does not take an item that has just left the list for a failing 
   );
   await cluster.advance('2m');
   expect((await linesOf(why, 'app/sync')).at(-1)).toBe('Without an owner: 1');
+});
+
+test.each([
+  ['is running', ['app/sync/9']],
+  ['has crashed', ['app/sync/0', 'app/sync/9']],
+])('a page has the same items as lockd why if the list has shrunk, and the instance %s', async (state, names) => {
+  const { cluster, fleet, linesOf, a, query } = await setUp(31);
+  await fleet.start('a', { work: failing(9), every: '1s' });
+  await cluster.advance('3s');
+  fleet.list = [0, 9];
+  await cluster.advance('40s');
+  if (state === 'has crashed') fleet.crash('a');
+  await cluster.advance('30s');
+  const { spread } = JSON.parse((await linesOf(why, 'app/sync', 'json')).join(''));
+  expect(spread.unownedItems).toEqual(names);
+  const request = vi.fn<typeof query>(query);
+  const reader = { inspect: (name: string) => a.inspect(name), request: request as typeof query };
+  for (const [at, name] of names.entries()) {
+    const options = { after: names[at - 1] ?? '', limit: 1, nowMs: cluster.date.getTime() };
+    const page = await cluster.advanceUntil(readUnowned(spread, options, reader));
+    expect(page).toMatchObject({ holds: [{ name }], isMore: at < names.length - 1 });
+  }
+  expect(request.mock.settledResults).toMatchObject(names.map((name) => ({ value: { holds: [{ name }] } })));
+});
+
+test('lockd why does not say that an item is starting if every instance is disconnected', async () => {
+  const { cluster, fleet, linesOf } = await setUp(2);
+  await fleet.start('a', { work: failing(1) });
+  await cluster.advance('5s');
+  fleet.crash('a');
+  await cluster.advance('1s');
+  expect(await linesOf(why, 'app/sync')).toContain('1 item has no owner. No connected instance can take the items.');
 });
 
 test('lockd why names the items of a crashed instance, and all items after the last instance has left', async () => {
