@@ -72,7 +72,7 @@ const commands = {
     working = work(journal);
   },
   serveTenants,
-  unfinished: async () => (await locks.listSchedules())[0]?.unfinished ?? [],
+  unfinished: async () => (await locks.listSchedules()).find(({ name }) => name === 'bill')?.unfinished ?? [],
   rerun: async (tick) => (await locks.rerunSchedule('bill', { scheduledAt: new Date(tick), wait: '1m' })).outcome,
   stopWork() {
     isWorking = false;
