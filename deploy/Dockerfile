@@ -1,4 +1,4 @@
-# A lockd node. Build it from the root of the repository: docker build -f deploy/Dockerfile -t lockd:1.0.0-rc.3 .
+# A lockd node. Build it from the root of the repository: docker build -f deploy/Dockerfile -t lockd:1.0.0-rc.4 .
 FROM node:26-bookworm-slim AS build
 WORKDIR /source
 COPY . .

@@ -98,7 +98,7 @@ async function open(outer: EmbedCall | undefined, options: ConnectOptions, onClo
   checkOptions('connect', options, outer);
   const { clusterId, transport, credentials, ...endpoints } = targetOf(options);
   const { onDisconnect } = options;
-  const clientName: unknown = options.clientName ?? 'lockd-client-js/1.0.0-rc.3';
+  const clientName: unknown = options.clientName ?? 'lockd-client-js/1.0.0-rc.4';
   if (onDisconnect !== undefined && onDisconnect !== 'keep' && onDisconnect !== 'release')
     throw invalid("`onDisconnect` must be 'keep' or 'release'");
   const releasesOnDisconnect = onDisconnect === 'release';
