@@ -8,7 +8,7 @@ type Request = Pick<HolderInfo, 'session' | 'handle' | 'identity' | 'metadata' |
 export interface WaitingInstance extends Pick<Owner, 'session' | 'identity' | 'metadata'> {
   /** How many of its calls the cluster sees waiting. More can be in its backlog. 0 if only `backlog` shows any. */
   readonly seenCount: number;
-  /** How many were waiting when it sent its latest request, if that request says so. */
+  /** The instance's number of waiting calls, if its latest request reports that number. */
   readonly backlog: number | undefined;
   /** When the cluster queued or granted that request. */
   readonly reportedAt: number | undefined;

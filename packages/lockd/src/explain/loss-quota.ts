@@ -3,7 +3,7 @@
 import type { PastHold } from '@lockd/client/protocol';
 import { spreadOfHold } from './lock-role.ts';
 
-/** One spread is sure of this part of the rows. */
+/** The fraction of the rows that each spread is guaranteed. */
 const SHARE_OF_SPREAD = 0.1;
 
 /**

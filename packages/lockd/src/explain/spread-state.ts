@@ -55,7 +55,7 @@ export interface SpreadState {
 export interface ItemState {
   readonly spread: string;
   readonly hasMembers: boolean;
-  /** Set if the item has no holder now, and the history knows it. */
+  /** Set if the item has no holder now, and the history has a hold of it. */
   readonly latest: PastHold | undefined;
 }
 
@@ -131,7 +131,7 @@ export async function readItemsOf(
   return names.slice(0, limit);
 }
 
-/** The items without an owner that the history knows. */
+/** The items without an owner that the history has recorded. */
 export interface UnownedPage {
   /** The latest hold of each, by name. */
   readonly holds: readonly PastHold[];

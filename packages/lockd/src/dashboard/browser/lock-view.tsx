@@ -81,7 +81,7 @@ interface LockViewProps {
 export function LockView({ route, onLoaded }: LockViewProps): JSX.Element {
   const name = route.text;
   const paging = { route, key: 'ticks', size: TICKS_SHOWN };
-  // Only the history knows a spread or an item once its lock is free.
+  // Once a lock is free, only its history shows that it belongs to a spread.
   const [hasRole, setHasRole] = useState(false);
   const history = useHistory(route, String(hasRole));
   const { linkedLoss, latest, isHeld } = history.data ?? {};
